@@ -78,6 +78,14 @@ image: ## the image for IMAGE_ARCH (this machine's), named IMAGE; needs a Docker
 docker-test: ## the image and the compose file under a Docker engine of their own; clients inside and outside (needs root)
 	$(GO) run ./test/lab docker $(DOCKERFLAGS)
 
+# The web console's tools need Node.js 20.19 or newer, and npm. Building the binary needs neither.
+CONSOLE_TOOLS := console/web/node_modules/.package-lock.json
+$(CONSOLE_TOOLS): console/web/package-lock.json
+	cd console/web && npm ci --ignore-scripts --no-fund --no-audit --loglevel error --fetch-retries 5
+
+console: $(CONSOLE_TOOLS) ## format the web console's sources and compile them to console/dist, which is committed
+	cd console/web && npm run --silent format && npm run --silent build
+
 alerts-test: ## the rules of docker/grafana/alerts.yaml against made-up metrics; needs Prometheus' promtool
 	cd docker/grafana && promtool check rules alerts.yaml && promtool test rules alerts_test.yaml
 

@@ -2,6 +2,9 @@ module github.com/duolog/duolog
 
 go 1.26.0
 
+// A tool of the web console ships Go sources.
+ignore node_modules
+
 require (
 	github.com/apache/rocketmq-clients/golang/v5 v5.1.3
 	github.com/cockroachdb/datadriven v1.0.3

@@ -9,7 +9,7 @@
 //	for _, finding := range module.Check() { ... }
 //
 // It does not resolve types: a call is told by the name of the imported package, so a variable that shadows a package
-// can deceive it. Nor does it look into testdata, vendor or hidden directories.
+// can deceive it. Nor does it look into testdata, vendor, node_modules or hidden directories.
 package archtest
 
 import (
@@ -100,7 +100,7 @@ func Load(root fs.FS) (*Module, error) {
 // ignored says whether the go tool does not look into a directory either.
 func ignored(dir string) bool {
 	base := path.Base(dir)
-	return base == "testdata" || base == "vendor" || dir != "." && (base[0] == '.' || base[0] == '_')
+	return base == "testdata" || base == "vendor" || base == "node_modules" || dir != "." && (base[0] == '.' || base[0] == '_')
 }
 
 func modulePath(goMod []byte) string {

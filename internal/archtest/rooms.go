@@ -15,7 +15,7 @@ var rooms = map[string][]string{
 	"broker":       everything,
 	"kafkacompat":  {"protocol", "rocketcore", "kraft", "internal"},
 	"rocketcompat": {"protocol", "rocketcore", "kraft", "internal"},
-	"console":      {"rocketcore", "kraft", "internal"},
+	"console":      {"internal"},
 	"rocketcore":   {"raftlog", "internal"},
 	"kraft":        {"raftlog", "internal"},
 	"raftlog":      {"internal"},
