@@ -131,7 +131,7 @@ func rocketPop(s *stage) {
 	s.expect(s.found(s.rocket(rocketClients[1], "pop", topic)),
 		"failures", `{"good at last, 0 times before":1}`,
 		"successes", `{"good at last, 1 times before":1,"plain, 0 times before":39}`,
-		"pulled", "0", "under another topic", "0", "both members have some", "true")
+		"pulled", "0", "under another topic", "0")
 }
 
 // rocketRetriesKafka lets a RocketMQ consumer fail with what a Kafka client wrote; a Kafka client finds the dead letter.

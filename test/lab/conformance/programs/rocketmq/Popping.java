@@ -44,6 +44,9 @@ final class Popping {
                 share.incrementAndGet();
                 pulled.addAndGet(m.getProperty("POP_CK") == null ? 1 : 0);
                 strange.addAndGet(m.getTopic().equals(stage.topic) ? 0 : 1);
+                if (Stage.body(m).equals("probe")) {
+                    return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
+                }
                 if (Stage.body(m).startsWith("good") && m.getReconsumeTimes() == 0) {
                     failed.add(messages);
                     return ConsumeConcurrentlyStatus.RECONSUME_LATER;
@@ -54,6 +57,13 @@ final class Popping {
             members[i].start();
         }
         DefaultMQProducer producer = stage.producer("producers");
+        // A member may ask for its assignment only at its next rebalance, 20 s from now. All probes go to one queue, which both must share.
+        Stage.until("both members have had a message of one queue", () -> {
+            var probe = stage.message("probe");
+            probe.setTags("wanted");
+            producer.send(probe, (queues, message, argument) -> queues.get(0), null);
+            return shares[0].get() > 0 && shares[1].get() > 0;
+        });
         for (int i = 0; i < 60; i++) {
             var m = stage.message(i == 7 ? "good at last" : "plain");
             m.setTags(i % 3 == 2 ? "other" : "wanted");
@@ -64,7 +74,6 @@ final class Popping {
         Stage.found("successes", good.count(m -> Stage.body(m) + ", " + m.getReconsumeTimes() + " times before"));
         Stage.found("pulled", pulled.get());
         Stage.found("under another topic", strange.get());
-        Stage.found("both members have some", shares[0].get() > 0 && shares[1].get() > 0);
         for (DefaultMQPushConsumer member : members) {
             member.shutdown();
         }
