@@ -32,7 +32,7 @@ func newBench() *cobra.Command {
 		Long: "Put a broker under load and measure it from outside: a node of duolog, Apache Kafka, Apache RocketMQ, whatever answers at\n" +
 			"--bootstrap. A topic that is missing is made; it stays.",
 	}
-	cmd.AddCommand(benchProduce(), benchConsume(), benchLatency(), benchDelay(), benchTransactions())
+	cmd.AddCommand(benchProduce(), benchConsume(), benchLease(), benchLatency(), benchDelay(), benchTransactions())
 	return cmd
 }
 
@@ -64,6 +64,11 @@ func (b *benching) writes(cmd *cobra.Command, rate float64) {
 	f.Float64Var(&b.Rate, "rate", rate, "records a second; a record's time then counts from when it was due; 0: as fast as they are taken")
 }
 
+// byGRPC lets a verb use RocketMQ 5's gRPC protocol.
+func (b *benching) byGRPC(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&b.GRPC, "grpc", "", "with -p rocketmq: address of the gRPC listener, or of RocketMQ's proxy, that carries the messages")
+}
+
 func benchProduce() *cobra.Command {
 	b := &benching{}
 	cmd := b.verb(&cobra.Command{
@@ -71,6 +76,7 @@ func benchProduce() *cobra.Command {
 		Example: "  duolog bench produce --clients 16 --size 100\n  duolog bench produce -p rocketmq --bootstrap 10.0.0.7:9876 --in-flight 1",
 	}, workload.Produce)
 	b.writes(cmd, 0)
+	b.byGRPC(cmd)
 	return cmd
 }
 
@@ -80,6 +86,20 @@ func benchConsume() *cobra.Command {
 		Use: "consume", Short: "Read everything that a topic has, as fast as the broker gives it",
 		Example: "  duolog bench produce && duolog bench consume",
 	}, workload.Consume)
+}
+
+func benchLease() *cobra.Command {
+	b := &benching{}
+	cmd := b.verb(&cobra.Command{
+		Use: "lease", Short: "Read a topic as a group that acknowledges each record: a share group, POP or gRPC",
+		Long: "Read a topic from its start as a new group whose members lease records and acknowledge each: a share group by Kafka's protocol,\n" +
+			"POP by RocketMQ's, simple consumers with --grpc. A record counts when the broker has confirmed its acknowledgement. The group stays.",
+		Example: "  duolog bench produce && duolog bench lease\n  duolog bench lease -p rocketmq --grpc 127.0.0.1:8081",
+	}, workload.Lease)
+	cmd.Flags().IntVar(&b.Clients, "clients", 4, "members, each with a connection of its own")
+	cmd.Flags().DurationVar(&b.Time, "time", 10*time.Second, "how long to read at most")
+	b.byGRPC(cmd)
+	return cmd
 }
 
 func benchLatency() *cobra.Command {
@@ -166,6 +186,9 @@ func (b *benching) check() error {
 	defaults := map[workload.Protocol]string{workload.Kafka: "127.0.0.1:9092", workload.RocketMQ: "127.0.0.1:9876"}
 	if defaults[b.Protocol] == "" {
 		return fmt.Errorf("%w: --protocol is %q, allowed is kafka or rocketmq", errUsage, b.protocol)
+	}
+	if b.GRPC != "" && b.Protocol != workload.RocketMQ {
+		return fmt.Errorf("%w: --grpc is a protocol of RocketMQ: add -p rocketmq", errUsage)
 	}
 	if b.Address == "" {
 		b.Address = defaults[b.Protocol]

@@ -63,6 +63,24 @@ func TestBench(t *testing.T) {
 	}
 }
 
+// TestBenchLease: each kind of group acknowledges all that gRPC's producer wrote.
+func TestBenchLease(t *testing.T) {
+	b := duolog.Start(t)
+	pop := "-p rocketmq --bootstrap " + b.NameServer()
+	grpc := pop + " --grpc " + b.GRPC()
+	for _, line := range []string{"produce --records 300 --size 100 " + grpc, "lease --bootstrap " + b.Kafka(), "lease " + pop, "lease " + grpc} {
+		var stdout, stderr bytes.Buffer
+		if code := run(t.Context(), strings.Fields("bench "+line+" --time 1h --quiet -o json"), &stdout, &stderr); code != 0 {
+			t.Fatalf("%s: code %d: %s", line, code, &stderr)
+		}
+		var r workload.Result
+		must.OK(t, json.Unmarshal(stdout.Bytes(), &r))
+		if r.Records != 300 || r.Bytes != 300*100 {
+			t.Errorf("%s: %+v, want 300 records of 100 bytes", line, r)
+		}
+	}
+}
+
 // TestBenchTransactions: what was committed is in the topic, by either version of the protocol.
 func TestBenchTransactions(t *testing.T) {
 	b := duolog.Start(t)

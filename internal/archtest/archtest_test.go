@@ -114,7 +114,7 @@ func TestImports(t *testing.T) {
 		{"rocketcompat/a_test.go", "github.com/apache/rocketmq-client-go/v2/primitive",
 			"github.com/apache/rocketmq-client-go/v2/primitive is for examples, test only"},
 		{"rocketcompat/grpcapi/a.go", "google.golang.org/grpc/codes", ""},
-		{"rocketcompat/a.go", "google.golang.org/grpc", "google.golang.org/grpc is for rocketcompat/grpcapi, tests only"},
+		{"rocketcompat/a.go", "google.golang.org/grpc", "google.golang.org/grpc is for rocketcompat/grpcapi, cmd/duolog/workload, tests only"},
 	} {
 		want := c.want
 		if want != "" {

@@ -22,7 +22,7 @@ var owners = []owner{
 	{prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg", homes: []string{"cmd/duolog", "examples"}, tests: true},
 	{prefix: "github.com/IBM/sarama", homes: []string{"examples", "test"}},
 	{prefix: "github.com/apache/rocketmq-client-go", homes: []string{"examples", "test"}},
-	{prefix: "github.com/apache/rocketmq-clients", homes: []string{"rocketcompat/grpcapi", "examples", "test"}},
+	{prefix: "github.com/apache/rocketmq-clients", homes: []string{"rocketcompat/grpcapi", "cmd/duolog/workload", "examples", "test"}},
 	{prefix: "github.com/google/jsonschema-go", homes: []string{"test"}},
 	{prefix: "honnef.co/go/tools", homes: []string{"test"}},
 	{prefix: "github.com/cockroachdb/datadriven", tests: true},
@@ -30,7 +30,7 @@ var owners = []owner{
 	{prefix: "golang.org/x/text", homes: []string{"internal/charset"}, tests: true},
 	{prefix: "software.sslmate.com/src/go-pkcs12", homes: []string{"internal/certificates"}},
 	{prefix: "github.com/youmark/pkcs8", homes: []string{"internal/certificates"}},
-	{prefix: "google.golang.org/grpc", homes: []string{"rocketcompat/grpcapi"}, tests: true},
+	{prefix: "google.golang.org/grpc", homes: []string{"rocketcompat/grpcapi", "cmd/duolog/workload"}, tests: true},
 }
 
 func checkOwners(m *Module, report func(*File, token.Pos, string, ...any)) {

@@ -120,17 +120,24 @@ func (p kafkaProducer) send(ctx context.Context, topic string, value []byte, due
 func (p kafkaProducer) flush(ctx context.Context) error { return p.client.Flush(ctx) }
 func (p kafkaProducer) close()                          { p.client.Close() }
 
-func (b *kafkaBroker) follow(ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool) error {
-	first, err := b.admin.ListStartOffsets(ctx, topics...)
-	if err != nil {
-		return err
+// bounds are the first offsets of the topics' partitions, and their ends.
+func (b *kafkaBroker) bounds(ctx context.Context, topics []string) (first, end kadm.ListedOffsets, err error) {
+	if first, err = b.admin.ListStartOffsets(ctx, topics...); err != nil {
+		return nil, nil, err
 	}
-	end, err := b.admin.ListEndOffsets(ctx, topics...)
-	if err != nil {
-		return err
+	if end, err = b.admin.ListEndOffsets(ctx, topics...); err != nil {
+		return nil, nil, err
 	}
 	if err := cmp.Or(first.Error(), end.Error()); err != nil {
-		return fmt.Errorf("topic %s: %w", b.options.Topic, err)
+		return nil, nil, fmt.Errorf("topic %s: %w", b.options.Topic, err)
+	}
+	return first, end, nil
+}
+
+func (b *kafkaBroker) follow(ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool) error {
+	first, end, err := b.bounds(ctx, topics)
+	if err != nil {
+		return err
 	}
 	records, from := int64(0), map[string]map[int32]kgo.Offset{}
 	end.Each(func(e kadm.ListedOffset) {

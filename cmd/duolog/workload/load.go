@@ -24,10 +24,11 @@ const (
 type Options struct {
 	Protocol Protocol
 	Address  string // of any Kafka listener, or of a name server
+	GRPC     string // with RocketMQ: the gRPC listener or proxy that carries the messages; "": the remoting protocol does
 	Topic    string // made if it is missing
 	Topics   int    // so many, called Topic-0 and so on; 0 and 1: Topic itself
 	Queues   int    // of a topic that is made
-	Clients  int    // producers, each with a connection of its own
+	Clients  int    // producers, or members of a group, each with a connection of its own
 	InFlight int    // records that a client may have under way; 0: 20,000 for Kafka, which sends them in batches, 64 for RocketMQ, and no more than 20 MB
 	Size     int    // bytes of a record
 	Batch    int    // most bytes of a batch, by Kafka's protocol; 0: the client's default
@@ -83,6 +84,11 @@ type broker interface {
 	// follow reads topics, from their first records or from their ends, until ctx ends or each returns false. Those who follow
 	// from the end are in place when it calls ready.
 	follow(ctx context.Context, topics []string, fromStart bool, ready func(records int64), each func(value []byte) bool) error
+	// newGroup makes a group that starts at the topics' first records, and says how many records it has to read.
+	newGroup(ctx context.Context, group string, topics []string) (records int64, err error)
+	// lease is one member of that group, with a connection of its own, until ctx ends. It tells of records when the broker has confirmed
+	// their acknowledgement.
+	lease(ctx context.Context, group string, topics []string, settled func(records, bytes int)) error
 	close()
 }
 

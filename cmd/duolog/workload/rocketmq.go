@@ -24,6 +24,9 @@ func newRocketMQ(ctx context.Context, o *Options) (broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.GRPC != "" {
+		return grpcBroker{&rocketBroker{o, c}}, nil
+	}
 	return &rocketBroker{o, c}, nil
 }
 
@@ -47,99 +50,27 @@ func (b *rocketBroker) refusal(context.Context, string) error { return nil }
 // rocketInFlight is how many messages a producer has under way unless it is told, each with a request of its own.
 const rocketInFlight = 64
 
-// rocketProducer has a goroutine for each message that may be under way.
-type rocketProducer struct {
-	client   *client.Client
-	queues   map[string][]client.Queue
-	next     atomic.Uint64
-	progress *Progress
-	work     chan sending
-	senders  sync.WaitGroup
-	unsent   sync.WaitGroup // messages without an answer
-}
-
-type sending struct {
-	ctx   context.Context
-	queue client.Queue
-	out   client.Outgoing
-	done  func(error)
-}
-
 func (b *rocketBroker) producer(ctx context.Context, topics []string, progress *Progress) (producer, error) {
 	c, err := client.DialBy(ctx, b.options.dial, b.options.Address)
 	if err != nil {
 		return nil, err
 	}
-	p := &rocketProducer{client: c, queues: map[string][]client.Queue{}, progress: progress, work: make(chan sending)}
+	routes := map[string][]client.Queue{}
 	for _, topic := range topics {
-		if p.queues[topic], err = c.Queues(ctx, topic); err != nil {
+		if routes[topic], err = c.Queues(ctx, topic); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
-	for range b.options.inFlight(rocketInFlight) {
-		p.senders.Go(p.run)
-	}
-	return p, nil
-}
-
-func (p *rocketProducer) run() {
-	for s := range p.work {
-		err := p.sendOne(&s)
-		s.done(err)
-		p.unsent.Done()
-	}
-}
-
-// busyWait is how long a producer waits before it sends again what a busy broker has refused.
-const busyWait = 10 * time.Millisecond
-
-// sendOne sends until the broker takes the message: Apache RocketMQ refuses what has waited for 200 ms, and leaves it to clients to try
-// again. The time goes on.
-func (p *rocketProducer) sendOne(s *sending) error {
-	for {
-		_, err := p.client.Send(s.ctx, s.queue, &s.out)
-		var refused *client.Refused
-		if !errors.As(err, &refused) || refused.Code != remoting.SystemBusy {
-			return err
+	var next atomic.Uint64
+	return newSenders(b.options.inFlight(rocketInFlight), c, progress, func(s sending) (busy bool, err error) {
+		queues, out := routes[s.topic], client.Outgoing{Body: s.value}
+		if !s.due.IsZero() {
+			out.Properties = []client.Property{{Name: "TIMER_DELIVER_MS", Value: strconv.FormatInt(s.due.UnixMilli(), 10)}}
 		}
-		p.progress.Refused.Add(1)
-		p.progress.trouble.note(refused.Error())
-		select {
-		case <-time.After(busyWait):
-		case <-s.ctx.Done():
-			return err
-		}
-	}
-}
-
-func (p *rocketProducer) send(ctx context.Context, topic string, value []byte, due time.Time, done func(error)) {
-	queues := p.queues[topic]
-	s := sending{ctx: ctx, queue: queues[p.next.Add(1)%uint64(len(queues))], out: client.Outgoing{Body: value}, done: done}
-	if !due.IsZero() {
-		s.out.Properties = []client.Property{{Name: "TIMER_DELIVER_MS", Value: strconv.FormatInt(due.UnixMilli(), 10)}}
-	}
-	p.unsent.Add(1)
-	p.work <- s
-}
-
-func (p *rocketProducer) flush(ctx context.Context) error {
-	answered := make(chan struct{})
-	go func() {
-		p.unsent.Wait()
-		close(answered)
-	}()
-	select {
-	case <-answered:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (p *rocketProducer) close() {
-	close(p.work)
-	p.senders.Wait()
-	_ = p.client.Close() // everything has its answer
+		_, err = c.Send(s.ctx, queues[next.Add(1)%uint64(len(queues))], &out)
+		refused, ok := errors.AsType[*client.Refused](err)
+		return ok && refused.Code == remoting.SystemBusy, err
+	}), nil
 }
 
 // pullMessages is what RocketMQ's consumers ask for at a time.
@@ -156,22 +87,20 @@ func (b *rocketBroker) follow(ctx context.Context, topics []string, fromStart bo
 	}
 	var places []place
 	records := int64(0)
-	for _, topic := range topics {
-		queues, err := b.client.Queues(ctx, topic)
+	queues, err := b.queues(ctx, topics)
+	if err != nil {
+		return err
+	}
+	for _, q := range queues {
+		first, end, err := b.client.Bounds(ctx, q)
 		if err != nil {
 			return err
 		}
-		for _, q := range queues {
-			first, end, err := b.client.Bounds(ctx, q)
-			if err != nil {
-				return err
-			}
-			if !fromStart {
-				first = end
-			}
-			records += end - first
-			places = append(places, place{q, first, end})
+		if !fromStart {
+			first = end
 		}
+		records += end - first
+		places = append(places, place{q, first, end})
 	}
 	if fromStart && records == 0 {
 		return nil

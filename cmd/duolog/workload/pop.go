@@ -1,0 +1,113 @@
+package workload
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+const (
+	// invisible outlasts a run: what is not acknowledged at its end must not come back and burden the next one.
+	invisible = time.Hour
+	// unacknowledged is how many messages a consumer may have, as in Java's client (popThresholdForQueue).
+	unacknowledged = 96
+)
+
+// queues are those of all topics.
+func (b *rocketBroker) queues(ctx context.Context, topics []string) (all []client.Queue, _ error) {
+	for _, topic := range topics {
+		queues, err := b.client.Queues(ctx, topic)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, queues...)
+	}
+	return all, nil
+}
+
+func (b *rocketBroker) newGroup(ctx context.Context, group string, topics []string) (records int64, _ error) {
+	queues, err := b.queues(ctx, topics)
+	if err != nil {
+		return 0, err
+	}
+	for _, q := range queues {
+		first, end, err := b.client.Bounds(ctx, q)
+		if err != nil {
+			return 0, err
+		}
+		if err := b.client.StartGroup(ctx, q, group, first); err != nil {
+			return 0, err
+		}
+		records += end - first
+	}
+	return records, nil
+}
+
+func (b *rocketBroker) lease(ctx context.Context, group string, topics []string, settled func(records, bytes int)) error {
+	c, err := client.DialBy(ctx, b.options.dial, b.options.Address)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // the run is over
+	o := client.PopOptions{Group: group, Max: pullMessages, Invisible: invisible, Wait: pullWait}
+	return b.popAll(ctx, topics, settled, func(ctx context.Context, q client.Queue, got func(popped)) error {
+		return c.Pop(ctx, q, o, func(h remoting.PopHandle, body []byte) {
+			got(popped{len(body), func() error { return c.Ack(ctx, q, group, h) }})
+		})
+	})
+}
+
+// popped is a message that waits for its acknowledgement.
+type popped struct {
+	bytes int
+	ack   func() error
+}
+
+// popAll works as RocketMQ's push consumers do: one pop at a time for each topic and broker, and beside it a request for each acknowledgement.
+func (b *rocketBroker) popAll(ctx context.Context, topics []string, settled func(records, bytes int), pop func(context.Context, client.Queue, func(popped)) error) error {
+	queues, err := b.queues(ctx, topics)
+	if err != nil {
+		return err
+	}
+	all, ctx := errgroup.WithContext(ctx)
+	work := make(chan popped)
+	for range unacknowledged {
+		all.Go(func() error { return acknowledge(ctx, work, settled) })
+	}
+	got := func(m popped) {
+		select {
+		case work <- m:
+		case <-ctx.Done():
+		}
+	}
+	for _, q := range queues {
+		if q.Number > 0 { // the first queue stands for its broker
+			continue
+		}
+		all.Go(func() (err error) {
+			for err == nil && ctx.Err() == nil {
+				err = pop(ctx, q, got)
+			}
+			return err
+		})
+	}
+	return all.Wait()
+}
+
+func acknowledge(ctx context.Context, work <-chan popped, settled func(records, bytes int)) error {
+	for {
+		select {
+		case m := <-work:
+			if err := m.ack(); err != nil {
+				return err
+			}
+			settled(1, m.bytes)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package workload
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+)
+
+// senders is a producer that makes a request for each message. It has a goroutine for each message that may be under way.
+type senders struct {
+	connection io.Closer
+	request    func(sending) (busy bool, err error)
+	progress   *Progress
+	work       chan sending
+	running    sync.WaitGroup
+	unsent     sync.WaitGroup // messages without an answer
+}
+
+type sending struct {
+	ctx   context.Context
+	topic string
+	value []byte
+	due   time.Time
+	done  func(error)
+}
+
+func newSenders(count int, connection io.Closer, progress *Progress, request func(sending) (busy bool, err error)) *senders {
+	p := &senders{connection: connection, request: request, progress: progress, work: make(chan sending)}
+	for range count {
+		p.running.Go(p.run)
+	}
+	return p
+}
+
+func (p *senders) run() {
+	for s := range p.work {
+		s.done(p.sendOne(s))
+		p.unsent.Done()
+	}
+}
+
+// busyWait is how long a producer waits before it sends again what a busy broker has refused.
+const busyWait = 10 * time.Millisecond
+
+// sendOne sends until the broker takes the message: Apache RocketMQ refuses what has waited for 200 ms, and leaves it to clients to try
+// again. The time goes on.
+func (p *senders) sendOne(s sending) error {
+	for {
+		busy, err := p.request(s)
+		if !busy {
+			return err
+		}
+		p.progress.Refused.Add(1)
+		p.progress.trouble.note(err.Error())
+		select {
+		case <-time.After(busyWait):
+		case <-s.ctx.Done():
+			return err
+		}
+	}
+}
+
+func (p *senders) send(ctx context.Context, topic string, value []byte, due time.Time, done func(error)) {
+	p.unsent.Add(1)
+	p.work <- sending{ctx, topic, value, due, done}
+}
+
+func (p *senders) flush(ctx context.Context) error {
+	answered := make(chan struct{})
+	go func() {
+		p.unsent.Wait()
+		close(answered)
+	}()
+	select {
+	case <-answered:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (p *senders) close() {
+	close(p.work)
+	p.running.Wait()
+	_ = p.connection.Close() // everything has its answer
+}
