@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/cmd/duolog/admin"
 	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/duolog/duolog"
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -161,7 +162,7 @@ func (d *demo) findOrder(ctx context.Context) (string, error) {
 }
 
 func (d *demo) writePayments(ctx context.Context) (string, error) {
-	queues, err := queuesFor(ctx, d.rocketmq, "payments")
+	queues, err := admin.QueuesFor(ctx, d.rocketmq, "payments")
 	if err != nil {
 		return "", err
 	}

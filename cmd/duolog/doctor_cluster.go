@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 )
 
 // clusterState is what a node says of the cluster as a whole.

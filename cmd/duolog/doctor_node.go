@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/cmd/duolog/admin"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketmq "github.com/duolog/duolog/protocol/remoting/client"
 )

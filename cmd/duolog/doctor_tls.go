@@ -5,8 +5,8 @@ import (
 	"crypto/tls"
 	"time"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/cmd/duolog/admin"
 )
 
 // webOf is an HTTP listener's address as a URL.

@@ -3,17 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
@@ -33,21 +31,6 @@ func (d *reading) open(cmd *cobra.Command) (*client.Client, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
 	return d.connectRocketMQ(ctx)
-}
-
-// shown is a message as JSON, whose body is text where it is text.
-type shown struct {
-	client.Message
-	Body       *string `json:"body,omitempty"`
-	BodyBase64 []byte  `json:"bodyBase64,omitempty"`
-}
-
-func show(m client.Message) shown {
-	if utf8.Valid(m.Body) {
-		text := string(m.Body)
-		return shown{Message: m, Body: &text}
-	}
-	return shown{Message: m, BodyBase64: m.Body}
 }
 
 // getting says which messages to get.
@@ -89,7 +72,7 @@ func newGet() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.print(cmd.OutOrStdout(), jsonOf(found), func(w writer) error { return writeMessages(w, found) })
+			return g.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error { return writeMessages(w, found) })
 		},
 	}
 	g.flags(cmd)
@@ -156,133 +139,24 @@ func moment(flag, text string, now time.Time) (time.Time, error) {
 }
 
 func (g *getting) find(ctx context.Context, c *client.Client, topic string) ([]client.Message, error) {
+	q := client.Query{Key: g.key + g.id, Max: g.limit, Begin: g.beginAt, End: g.upTo}
 	switch {
 	case g.key != "":
-		found, err := c.Find(ctx, topic, client.Query{Key: g.key, Max: g.limit, Begin: g.beginAt, End: g.upTo})
-		if err == nil && len(found) == 0 {
-			err = fmt.Errorf("topic %q has no message with key %q%s", topic, g.key, g.times())
-		}
-		return found[:min(len(found), g.limit)], err
+		return admin.FindByKey(ctx, c, topic, q)
 	case g.id != "":
-		return g.byID(ctx, c, topic)
+		return admin.FindByID(ctx, c, topic, q)
 	case g.time != "":
-		return g.byTime(ctx, c, topic)
-	}
-	return g.byOffset(ctx, c, topic)
-}
-
-// byTime finds the first messages of all queues from a time on.
-func (g *getting) byTime(ctx context.Context, c *client.Client, topic string) (found []client.Message, err error) {
-	queues, err := c.Queues(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	for _, q := range queues {
-		from, err := c.OffsetAt(ctx, q, g.timeAt)
-		if err != nil {
-			return nil, err
+		page, err := admin.Read(ctx, c, topic, admin.ReadOptions{Time: g.timeAt, Limit: g.limit})
+		if err == nil && len(page.Messages) == 0 {
+			err = fmt.Errorf("topic %q has no message that was stored at %s or later", topic, timestamp(g.timeAt.UTC()))
 		}
-		for ours := 0; ours < g.limit; {
-			page, err := c.Pull(ctx, q, client.PullOptions{Offset: from, Max: min(tailPage, g.limit-ours)})
-			if err != nil {
-				return nil, err
-			}
-			found = append(found, page.Messages...)
-			ours += len(page.Messages)
-			if page.Next <= from {
-				break
-			}
-			from = page.Next
-		}
+		return page.Messages, err
 	}
-	if len(found) == 0 {
-		return nil, fmt.Errorf("topic %q has no message that was stored at %s or later", topic, timestamp(g.timeAt.UTC()))
-	}
-	slices.SortStableFunc(found, func(a, b client.Message) int { return a.Stored.Compare(b.Stored) })
-	return found[:min(len(found), g.limit)], nil
-}
-
-func (g *getting) times() string {
-	if g.begin == "" && g.end == "" {
-		return ""
-	}
-	return " that was stored in that time (--begin, --end)"
-}
-
-// byID takes an id for a unique one first, where there is a topic: both kinds may have the same form.
-func (g *getting) byID(ctx context.Context, c *client.Client, topic string) ([]client.Message, error) {
-	if topic != "" {
-		found, err := c.Find(ctx, topic, client.Query{Key: g.id, Unique: true, Max: g.limit, Begin: g.beginAt, End: g.upTo})
-		if err != nil || len(found) > 0 {
-			return found[:min(len(found), g.limit)], err
-		}
-		if _, err := hex.DecodeString(g.id); err == nil && g.id != strings.ToUpper(g.id) { // Java's ids are upper case
-			found, err = c.Find(ctx, topic, client.Query{Key: strings.ToUpper(g.id), Unique: true, Max: g.limit})
-			if err != nil || len(found) > 0 {
-				return found[:min(len(found), g.limit)], err
-			}
-		}
-	}
-	if _, _, err := remoting.ParseOffsetMessageID(g.id); err != nil {
-		return nil, fmt.Errorf("topic %q has no message with the unique id %q%s", topic, g.id, g.times())
-	}
-	m, err := c.View(ctx, g.id)
-	var refused *client.Refused
-	if errors.As(err, &refused) {
-		err = fmt.Errorf("there is no message with the id %q: %s", g.id, refused.Remark)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return []client.Message{m}, nil
-}
-
-func (g *getting) byOffset(ctx context.Context, c *client.Client, topic string) ([]client.Message, error) {
-	queues, err := c.Queues(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	at := slices.IndexFunc(queues, func(q client.Queue) bool { return isQueue(&q, g.queue, g.broker) })
-	if at < 0 {
-		return nil, fmt.Errorf("topic %q has no queue %d, it has %s", topic, g.queue, count(len(queues), "queue"))
-	}
-	page, err := c.Pull(ctx, queues[at], client.PullOptions{Offset: g.offset, Max: 1})
-	if err != nil {
-		return nil, err
-	}
-	if len(page.Messages) == 0 || page.Messages[0].Offset != g.offset {
-		first, end, err := c.Bounds(ctx, queues[at])
-		switch {
-		case err != nil:
-			return nil, err
-		case first == end:
-			return nil, fmt.Errorf("queue %d of topic %q is empty; its next offset is %d", g.queue, topic, end)
-		case first <= g.offset && g.offset < end:
-			return nil, fmt.Errorf("offset %d in queue %d of topic %q is no message that readers see", g.offset, g.queue, topic)
-		}
-		return nil, fmt.Errorf("queue %d of topic %q has no offset %d, it has %d to %d", g.queue, topic, g.offset, first, end-1)
-	}
-	return page.Messages, nil
+	return admin.FindByOffset(ctx, c, topic, g.queue, g.broker, g.offset)
 }
 
 // brokerUsage is what --broker does, for those who come with the numbers of RocketMQ's tools.
 const brokerUsage = "take --queue for the number that RocketMQ has for the queue on this broker"
-
-// isQueue says whether a number means a queue: as a partition's or, if a broker is named, as that of one of its queues.
-func isQueue(q *client.Queue, number int32, broker string) bool {
-	if broker != "" {
-		return q.Broker == broker && q.Number == number
-	}
-	return q.Partition == number
-}
-
-func jsonOf(found []client.Message) []shown {
-	out := make([]shown, len(found))
-	for i := range found {
-		out[i] = show(found[i])
-	}
-	return out
-}
 
 // writeMessages writes each message as a line, its properties and its body.
 func writeMessages(w writer, found []client.Message) error {

@@ -14,10 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
-	"github.com/duolog/duolog/kraft/controller"
-	"github.com/duolog/duolog/protocol/remoting"
 )
 
 func newGroup() *cobra.Command {
@@ -130,27 +128,16 @@ MEMBER is who reads a partition. RocketMQ's consumers share partitions out by th
 		Args: exactly("a group's name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				g, err := c.DescribeGroup(ctx, args[0])
+				shown, err := c.GroupStatus(ctx, d.connectRocketMQ, args[0])
 				if err != nil {
 					return explainGroup(ctx, c, args[0], err)
 				}
-				// Brokers that know no configs of groups pause none.
-				configs, err := c.GroupConfigs(ctx, args[0], controller.ConsumeEnable)
-				paused := err == nil && len(configs) == 1 && valueOf(configs[0].Value) == "false"
-				lent, err := d.lentTo(ctx, &g)
-				if err != nil {
-					return err
-				}
-				shown := struct {
-					admin.GroupDescription
-					Paused bool                 `json:"paused,omitempty"`
-					Lent   []remoting.LentQueue `json:"lent,omitempty"`
-				}{g, paused, lent}
-				if paused {
+				g := shown.GroupDescription
+				if shown.Paused {
 					g.State += ", paused"
 				}
 				return d.print(cmd.OutOrStdout(), shown, func(w writer) error {
-					return cmp.Or(writeGroup(w, &g), writeLent(w, lent, time.Now()))
+					return cmp.Or(writeGroup(w, &g), writeLent(w, shown.Lent, time.Now()))
 				})
 			})
 		},

@@ -2,15 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
-	"github.com/duolog/duolog/kraft/controller"
 )
 
 func (d *dial) groupConfig() *cobra.Command {
@@ -49,7 +46,7 @@ func (d *dial) alterGroup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			changes := changesOf(configs, unset)
+			changes := admin.Changes(configs, unset)
 			if len(changes) == 0 {
 				return fmt.Errorf("%w: nothing is to be changed; give --config or --delete-config", errUsage)
 			}
@@ -81,15 +78,10 @@ Kafka's consumers fetch without saying for which group, so a group that has such
 		Args: exactly("a group's name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				g, err := c.DescribeGroup(ctx, args[0])
-				if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-					return fmt.Errorf("group %q: %w", args[0], err)
+				if err := c.PauseGroup(ctx, args[0]); err != nil {
+					return err
 				}
-				if g.Kind != "" && len(g.Members) > 0 {
-					return fmt.Errorf("group %q has Kafka consumers, which fetch without saying for which group; stop them instead", args[0])
-				}
-				no := "false"
-				return d.mayConsume(ctx, cmd.OutOrStdout(), c, args[0], &no, "paused")
+				return d.say(cmd.OutOrStdout(), map[string]string{"paused": args[0]}, "paused %s", text.Name(args[0]))
 			})
 		},
 	}
@@ -103,15 +95,11 @@ func (d *dial) resumeGroup() *cobra.Command {
 		Args:    exactly("a group's name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				return d.mayConsume(ctx, cmd.OutOrStdout(), c, args[0], nil, "resumed")
+				if err := c.ResumeGroup(ctx, args[0]); err != nil {
+					return err
+				}
+				return d.say(cmd.OutOrStdout(), map[string]string{"resumed": args[0]}, "resumed %s", text.Name(args[0]))
 			})
 		},
 	}
-}
-
-func (d *dial) mayConsume(ctx context.Context, w writer, c *admin.Client, group string, may *string, done string) error {
-	if err := c.AlterGroup(ctx, group, admin.ConfigChange{Name: controller.ConsumeEnable, Value: may}); err != nil {
-		return err
-	}
-	return d.say(w, map[string]string{done: group}, "%s %s", done, text.Name(group))
 }

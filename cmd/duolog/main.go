@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -28,7 +29,7 @@ func init() {
 }
 
 // errUsage marks a command line that makes no sense, as opposed to one that failed.
-var errUsage = errors.New("usage")
+var errUsage = admin.ErrUsage
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/cmd/duolog/admin"
 	"github.com/duolog/duolog/kraft/controller"
 )
 
@@ -135,7 +135,7 @@ says so.`,
 			if err != nil {
 				return err
 			}
-			return d.changeSettings(cmd, everywhere, changesOf(values, nil))
+			return d.changeSettings(cmd, everywhere, admin.Changes(values, nil))
 		},
 	}
 	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "on all nodes of the cluster; what is set on one of them beats it there")
@@ -151,7 +151,7 @@ func (d *dial) unsetSettings() *cobra.Command {
 		Args:              atLeast("a setting's name"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.changeSettings(cmd, everywhere, changesOf(nil, args))
+			return d.changeSettings(cmd, everywhere, admin.Changes(nil, args))
 		},
 	}
 	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "what was set on all nodes")

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
-
-	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // TestWordsOfOtherTools: a verb by another name works, and what is said otherwise here gets a sentence that says how.
@@ -37,25 +35,6 @@ func TestWordsOfOtherTools(t *testing.T) {
 	for line := range strings.Lines(stdout) {
 		if utf8.RuneCountInString(line) > 80+len("\n") {
 			t.Errorf("more than 80 columns: %s", line)
-		}
-	}
-}
-
-// TestPartitioners: keys lie where librdkafka's producer puts them with the partitioner of that name (consistent_random is its own for crc32).
-func TestPartitioners(t *testing.T) {
-	queues := make([]client.Queue, 7)
-	for i := range queues {
-		queues[i] = client.Queue{Topic: "t", Partition: int32(i)}
-	}
-	keys := strings.Fields("order-0 order-1 order-2 order-3 order-4 order-5 order-6 order-7 order-8 order-9 order-10 order-11")
-	for name, want := range map[string][]int32{
-		"crc32": {3, 6, 6, 0, 5, 3, 0, 3, 0, 3, 5, 4}, "murmur2": {4, 4, 1, 4, 0, 6, 2, 1, 2, 6, 5, 1}, "fnv1a": {3, 1, 0, 5, 4, 2, 1, 6, 5, 3, 5, 3},
-	} {
-		s := &sender{producing: &producing{queue: -1, partitioner: name}, queues: queues}
-		for i, key := range keys {
-			if q, err := s.choose(key); err != nil || q.Partition != want[i] {
-				t.Errorf("%s puts %s into partition %d, %v; want %d", name, key, q.Partition, err, want[i])
-			}
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"unicode"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/cmd/duolog/admin"
 	"github.com/duolog/duolog/internal/must"
 )
 

@@ -5,19 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"hash/fnv"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/charset"
-	"github.com/duolog/duolog/protocol/remoting"
-	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // producing says what to send.
@@ -29,17 +24,6 @@ type producing struct {
 	queue               int32
 	broker              string
 	partitioner         string
-}
-
-// partitioners place keys as clients do that others write with.
-var partitioners = map[string]kgo.Partitioner{
-	"murmur2": kgo.StickyKeyPartitioner(nil),
-	"crc32":   kgo.StickyKeyPartitioner(func(key []byte, partitions int) int { return int(crc32.ChecksumIEEE(key) % uint32(partitions)) }),
-	"fnv1a": kgo.StickyKeyPartitioner(kgo.SaramaCompatHasher(func(key []byte) uint32 {
-		h := fnv.New32a()
-		_, _ = h.Write(key) // a hash takes everything
-		return h.Sum32()
-	})),
 }
 
 // maxLineBytes bounds a message that is read as a line.
@@ -63,10 +47,13 @@ A topic that does not exist is made, unless the node is told not to (rocketmq.au
   printf 'a:1\nb:2\n' | duolog produce pairs --separator :`,
 		Args: atLeast("a topic's name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if partitioners[p.partitioner] == nil {
+			if !admin.IsPartitioner(p.partitioner) {
 				return fmt.Errorf("%w: --partitioner is %q, allowed is murmur2, crc32 or fnv1a", errUsage, p.partitioner)
 			}
-			properties, err := p.properties()
+			if p.delay < 0 {
+				return fmt.Errorf("%w: --delay is %v, can't be negative", errUsage, p.delay)
+			}
+			properties, err := keyValues(p.headers)
 			if err != nil {
 				return err
 			}
@@ -75,11 +62,11 @@ A topic that does not exist is made, unless the node is told not to (rocketmq.au
 				return err
 			}
 			defer func() { _ = c.Close() }() // every answer has arrived
-			queues, err := queuesFor(cmd.Context(), c, args[0])
+			producer, err := admin.NewProducer(cmd.Context(), c, args[0], p.partitioner)
 			if err != nil {
 				return err
 			}
-			s := &sender{producing: p, client: c, queues: queues, properties: properties, out: cmd.OutOrStdout()}
+			s := &sender{producing: p, producer: producer, properties: properties, out: cmd.OutOrStdout()}
 			if len(args) > 1 {
 				for _, body := range args[1:] {
 					if err := s.send(cmd.Context(), body); err != nil {
@@ -105,54 +92,11 @@ A topic that does not exist is made, unless the node is told not to (rocketmq.au
 	return cmd
 }
 
-// properties are those that all messages have.
-func (p *producing) properties() (all []client.Property, err error) {
-	headers, err := keyValues(p.headers)
-	if err != nil {
-		return nil, err
-	}
-	for _, h := range changesOf(headers, nil) {
-		all = append(all, client.Property{Name: h.Name, Value: *h.Value})
-	}
-	if p.tag != "" {
-		all = append(all, client.Property{Name: "TAGS", Value: p.tag})
-	}
-	if p.delay < 0 {
-		return nil, fmt.Errorf("%w: --delay is %v, can't be negative", errUsage, p.delay)
-	}
-	if p.delay > 0 {
-		all = append(all, client.Property{Name: "TIMER_DELAY_MS", Value: strconv.FormatInt(p.delay.Milliseconds(), 10)})
-	}
-	return all, nil
-}
-
-// queuesFor finds where a topic's messages go. For one that does not exist these are the places where it would be made. If that is on several
-// brokers, it is made now: only then its partitions have numbers.
-func queuesFor(ctx context.Context, c *client.Client, topic string) ([]client.Queue, error) {
-	queues, err := c.Queues(ctx, topic)
-	if refused := new(client.Refused); !errors.As(err, &refused) || refused.Code != remoting.TopicNotExist {
-		return queues, err
-	}
-	queues, err = c.NewQueues(ctx, topic)
-	brokers := map[string]bool{}
-	for _, q := range queues {
-		brokers[q.Broker] = true
-	}
-	if n := len(brokers); err == nil && n > 1 {
-		if err := c.CreateTopic(ctx, topic, len(queues)/n); err != nil {
-			return nil, err
-		}
-		return c.Queues(ctx, topic)
-	}
-	return queues, err
-}
-
 // sender sends one message after the other.
 type sender struct {
 	*producing
-	client     *client.Client
-	queues     []client.Queue
-	properties []client.Property
+	producer   *admin.Producer
+	properties map[string]string
 	out        writer
 	sent       int
 }
@@ -180,51 +124,18 @@ func (s *sender) send(ctx context.Context, body string) error {
 		}
 		key, body = before, after
 	}
-	m := &client.Outgoing{Body: []byte(body), Properties: s.properties}
-	if key != "" {
-		m.Properties = append(m.Properties[:len(m.Properties):len(m.Properties)], client.Property{Name: "KEYS", Value: key})
-	}
-	q, err := s.choose(key)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
-	defer cancel()
-	offset, err := s.client.Send(ctx, q, m)
+	at, err := s.producer.Send(ctx, &admin.Outgoing{Body: []byte(body), Key: key, Tag: s.tag, Headers: s.properties, Delay: s.delay, Partition: s.queue, Broker: s.broker})
 	if err != nil {
 		return err
 	}
 	s.sent++
 	if s.output == "json" {
-		return writeJSON(s.out, map[string]any{
-			"topic": q.Topic, "partition": q.Partition, "offset": offset,
-			"queue": q.Partition, "broker": q.Broker, "queueId": q.Number, // of the broker
-		}, "")
+		return writeJSON(s.out, at, "")
 	}
 	if s.delay > 0 {
-		_, err = fmt.Fprintf(s.out, "%s: waits for %v\n", q.Topic, s.delay)
+		_, err = fmt.Fprintf(s.out, "%s: waits for %v\n", at.Topic, s.delay)
 	} else {
-		_, err = fmt.Fprintf(s.out, "%s %d@%d\n", q.Topic, q.Partition, offset)
+		_, err = fmt.Fprintf(s.out, "%s %d@%d\n", at.Topic, at.Partition, at.Offset)
 	}
 	return err
-}
-
-// choose picks a message's queue.
-func (s *sender) choose(key string) (client.Queue, error) {
-	number, broker := s.queue, s.broker
-	switch {
-	case number >= 0:
-	case key == "":
-		return s.queues[s.sent%len(s.queues)], nil
-	default:
-		topic := s.queues[0].Topic
-		broker = ""
-		number = int32(partitioners[s.partitioner].ForTopic(topic).Partition(&kgo.Record{Topic: topic, Key: []byte(key)}, len(s.queues)))
-	}
-	for _, q := range s.queues {
-		if isQueue(&q, number, broker) {
-			return q, nil
-		}
-	}
-	return client.Queue{}, fmt.Errorf("topic %q has no queue %d, only %d", s.queues[0].Topic, number, len(s.queues))
 }

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/leaks"
 	"github.com/duolog/duolog/internal/must"
 )

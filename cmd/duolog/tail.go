@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
@@ -75,22 +75,13 @@ func (t *tailing) run(ctx context.Context, c *client.Client, topic string) error
 	if err != nil {
 		return err
 	}
-	var last []client.Message
-	ends := make([]int64, len(queues))
-	for i, q := range queues {
-		first, end, err := c.Bounds(ctx, q)
-		if err != nil {
-			return err
-		}
-		ends[i] = end
-		if t.records > 0 {
-			if last, err = t.lastOf(ctx, c, q, last, first, end); err != nil {
-				return err
-			}
-		}
+	o := admin.ReadOptions{Backward: true, Limit: t.records, Tag: t.tag, Filter: t.filter}
+	o.MaxRecords = max(100*int64(t.records), 10_000) * int64(len(queues)) // a filter looks far back, but not for ever
+	last, err := admin.Read(ctx, c, topic, o)
+	if err != nil {
+		return err
 	}
-	slices.SortStableFunc(last, func(a, b client.Message) int { return a.Stored.Compare(b.Stored) })
-	for _, m := range last[max(0, len(last)-t.records):] {
+	for _, m := range last.Messages {
 		if err := t.write(m); err != nil {
 			return err
 		}
@@ -98,42 +89,17 @@ func (t *tailing) run(ctx context.Context, c *client.Client, topic string) error
 	if !t.follow {
 		return nil
 	}
-	return t.followAll(ctx, c, queues, ends)
-}
-
-// lastOf adds what may be among the last messages of a topic: those near a queue's end. With a tag or a filter it looks further back, but
-// not for ever.
-func (t *tailing) lastOf(ctx context.Context, c *client.Client, q client.Queue, last []client.Message, first, end int64) ([]client.Message, error) {
-	back := int64(t.records)
-	if t.tag != "*" && t.tag != "" || t.filter != "" {
-		back = max(100*back, 10_000)
-	}
-	for at := max(first, end-back); at < end; {
-		page, err := c.Pull(ctx, q, client.PullOptions{Offset: at, Max: max(tailPage, t.records), Tag: t.tag, SQL: t.filter})
-		if err != nil {
-			return nil, err
-		}
-		for _, m := range page.Messages {
-			if m.Offset < end {
-				last = append(last, m)
-			}
-		}
-		if page.Next <= at {
-			break
-		}
-		at = page.Next
-	}
-	return last, nil
+	return t.followAll(ctx, c, queues, last.Next)
 }
 
 // followAll waits at the end of all queues.
-func (t *tailing) followAll(ctx context.Context, c *client.Client, queues []client.Queue, from []int64) error {
+func (t *tailing) followAll(ctx context.Context, c *client.Client, queues []client.Queue, from admin.Cursor) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var all sync.WaitGroup
-	for i, q := range queues {
+	for _, q := range queues {
 		all.Go(func() {
-			if err := t.followOne(ctx, c, q, from[i]); err != nil {
+			if err := t.followOne(ctx, c, q, from[q.Partition]); err != nil {
 				cancel(err)
 			}
 		})
@@ -174,7 +140,7 @@ func (t *tailing) write(m client.Message) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.output == "json" {
-		return writeJSON(t.out, show(m), "")
+		return writeJSON(t.out, admin.Show(m), "")
 	}
 	_, err := fmt.Fprintf(t.out, "%-8s %s%s   %s\n", m.Place(), timestamp(m.Stored), marks(&m), text.Printable(string(m.Body)))
 	return err

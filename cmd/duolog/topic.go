@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/cmd/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 )
@@ -42,10 +42,9 @@ message.type is RocketMQ's: NORMAL, FIFO, DELAY, TRANSACTION or MIXED.`,
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.create(), d.list())
-	purge := &cobra.Command{Use: "purge NAME", Short: "Delete all that is in a topic now, and keep the topic", Example: "  duolog topic purge orders"}
 	remove := &cobra.Command{Use: "delete NAME", Short: "Delete a topic and all that is in it", Example: "  duolog topic delete orders"}
 	for _, verb := range []*cobra.Command{
-		d.describe(), d.alter(), d.topicConfig(), d.withTopic(purge, "purged", (*admin.Client).PurgeTopic), d.withTopic(remove, "deleted", (*admin.Client).DeleteTopic),
+		d.describe(), d.alter(), d.topicConfig(), d.purgeTopic(), d.withTopic(remove, "deleted", (*admin.Client).DeleteTopic),
 	} {
 		cmd.AddCommand(d.completing(verb, topicNames))
 	}
@@ -222,6 +221,18 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 	return err
 }
 
+func (d *dial) purgeTopic() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "purge NAME", Short: "Delete all that is in a topic now, and keep the topic",
+		Example: "  duolog topic purge orders\n  duolog topic purge orders --partition 0 --before 1000",
+	}
+	partition := cmd.Flags().Int32("partition", admin.AllPartitions, "only this partition")
+	before := cmd.Flags().Int64("before", admin.Latest, "with --partition: only records below this offset")
+	return d.withTopic(cmd, "purged", func(c *admin.Client, ctx context.Context, name string) error {
+		return c.PurgeTopic(ctx, name, *partition, *before)
+	})
+}
+
 // withTopic makes a verb of what is done with one topic, and says that it is done.
 func (d *dial) withTopic(cmd *cobra.Command, done string, do func(*admin.Client, context.Context, string) error) *cobra.Command {
 	cmd.Args = exactly("a topic's name")
@@ -287,17 +298,6 @@ func exactly(what string) cobra.PositionalArgs {
 	}
 }
 
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	plural := "s"
-	if strings.HasSuffix(noun, "s") {
-		plural = "es"
-	}
-	return strconv.Itoa(n) + " " + noun + plural
-}
-
 func numbers(list []int32) string {
 	var texts []string
 	for _, n := range slices.Sorted(slices.Values(list)) {
@@ -305,3 +305,5 @@ func numbers(list []int32) string {
 	}
 	return strings.Join(texts, ",")
 }
+
+func count(n int, noun string) string { return text.Count(n, noun) }

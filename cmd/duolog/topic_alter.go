@@ -3,12 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 )
 
 func (d *dial) alter() *cobra.Command {
@@ -25,7 +23,7 @@ func (d *dial) alter() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			changes := changesOf(configs, unset)
+			changes := admin.Changes(configs, unset)
 			if partitions == 0 && len(changes) == 0 {
 				return fmt.Errorf("%w: nothing is to be changed; give --partitions, --config or --delete-config", errUsage)
 			}
@@ -40,30 +38,8 @@ func (d *dial) alter() *cobra.Command {
 	return cmd
 }
 
-func changesOf(set map[string]string, unset []string) (changes []admin.ConfigChange) {
-	for _, name := range slices.Sorted(maps.Keys(set)) {
-		value := set[name]
-		changes = append(changes, admin.ConfigChange{Name: name, Value: &value})
-	}
-	for _, name := range unset {
-		changes = append(changes, admin.ConfigChange{Name: name})
-	}
-	return changes
-}
-
-// alterTopic changes configs first: they are refused as a whole, while partitions can't be taken back.
 func (d *dial) alterTopic(ctx context.Context, w writer, c *admin.Client, name string, partitions int32, changes []admin.ConfigChange) error {
-	if len(changes) > 0 {
-		if err := c.AlterTopic(ctx, name, changes...); err != nil {
-			return explain(ctx, c, name, err)
-		}
-	}
-	if partitions != 0 {
-		if err := c.GrowTopic(ctx, name, partitions); err != nil {
-			return explain(ctx, c, name, err)
-		}
-	}
-	topic, err := c.Describe(ctx, name)
+	topic, err := c.ChangeTopic(ctx, name, partitions, changes)
 	if err != nil {
 		return explain(ctx, c, name, err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -47,7 +48,7 @@ add how long a send or a consumer took. Exit status 1 means that nobody knows su
 			if err != nil {
 				return err
 			}
-			return t.print(cmd.OutOrStdout(), storiesOf(stories), func(w writer) error { return writeStories(w, stories) })
+			return t.print(cmd.OutOrStdout(), admin.ShowStories(stories), func(w writer) error { return writeStories(w, stories) })
 		},
 	}
 	t.flags(cmd)
@@ -55,24 +56,6 @@ add how long a send or a consumer took. Exit status 1 means that nobody knows su
 	cmd.Flags().StringVar(&t.options.TraceTopic, "trace-topic", "RMQ_SYS_TRACE_TOPIC", "where RocketMQ's clients write their traces")
 	cmd.Flags().IntVar(&t.options.Max, "limit", 10, "how many messages at most, the latest first")
 	return cmd
-}
-
-// toldStory is a story as JSON, with the message as other verbs show it.
-type toldStory struct {
-	Message *shown `json:"message,omitempty"`
-	client.Story
-}
-
-func storiesOf(stories []client.Story) []toldStory {
-	out := make([]toldStory, len(stories))
-	for i, s := range stories {
-		out[i].Story = s
-		if s.Message != nil {
-			m := show(*s.Message)
-			out[i].Message = &m
-		}
-	}
-	return out
 }
 
 func writeStories(w writer, stories []client.Story) error {

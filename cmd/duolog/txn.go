@@ -1,18 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
-	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/admin"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -42,24 +37,10 @@ func (v *txnVerbs) list() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return v.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
-				brokers, err := c.Brokers(ctx)
+				waiting, err := admin.HalfMessages(ctx, c, group, limit)
 				if err != nil {
 					return err
 				}
-				waiting := []preparedMessage{}
-				for _, b := range brokers {
-					listed := 0
-					err := eachPrepared(ctx, c, b, group, func(h preparedMessage) bool {
-						waiting = append(waiting, h)
-						listed++
-						return listed < limit
-					})
-					if err != nil {
-						return err
-					}
-				}
-				slices.SortStableFunc(waiting, func(a, b preparedMessage) int { return cmp.Compare(a.Prepared, b.Prepared) })
-				waiting = waiting[:min(len(waiting), limit)]
 				var open []admin.Transaction
 				if group == "" {
 					if open, err = v.underWay(cmd); err != nil {
@@ -84,7 +65,7 @@ func (v *txnVerbs) list() *cobra.Command {
 }
 
 // rowsOf is the list as JSON has it: messages first, as they were when there was nothing else.
-func rowsOf(waiting []preparedMessage, open []admin.Transaction) []any {
+func rowsOf(waiting []admin.HalfMessage, open []admin.Transaction) []any {
 	rows := make([]any, 0, len(waiting)+len(open))
 	for _, h := range waiting {
 		rows = append(rows, h)
@@ -95,43 +76,11 @@ func rowsOf(waiting []preparedMessage, open []admin.Transaction) []any {
 	return rows
 }
 
-// preparedMessage is a message that waits at a broker.
-type preparedMessage struct {
-	Broker string `json:"broker"`
-	remoting.PreparedMessage
-	at rocketclient.Broker
-}
-
-// place is the message's name among those of all brokers.
-func (h *preparedMessage) place() string { return h.Broker + "/" + h.Position }
-
-// eachPrepared asks a broker for page after page until do returns false.
-func eachPrepared(ctx context.Context, c *rocketclient.Client, b rocketclient.Broker, group string, do func(preparedMessage) bool) error {
-	for next := ""; ; {
-		answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.ListHalfMessages).Field("group", group).Field("after", next))
-		if err != nil {
-			return err
-		}
-		var page remoting.PreparedList
-		if err := json.Unmarshal(answer.Body, &page); err != nil {
-			return fmt.Errorf("the list of transactional messages: %w", err)
-		}
-		for _, h := range page.Messages {
-			if !do(preparedMessage{b.Name, h, b}) {
-				return nil
-			}
-		}
-		if next = page.Next; next == "" {
-			return nil
-		}
-	}
-}
-
-func printPrepared(w writer, waiting []preparedMessage, now time.Time) error {
+func printPrepared(w writer, waiting []admin.HalfMessage, now time.Time) error {
 	t := newTable(w, "POSITION", "AGE", "ASKED", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
 	for i := range waiting {
 		h := &waiting[i]
-		t.row(h.place(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic, partitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)
+		t.row(h.Place(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic, admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)
 	}
 	return t.flush()
 }
@@ -166,47 +115,13 @@ func (v *txnVerbs) resolve() *cobra.Command {
 
 // decide ends one message's transaction as its producer would.
 func (v *txnVerbs) decide(ctx context.Context, w writer, c *rocketclient.Client, position string, commit bool) error {
-	found, err := findPrepared(ctx, c, position)
+	topic, err := admin.Resolve(ctx, c, position, commit)
 	if err != nil {
 		return err
 	}
-	decision, done := int64(remoting.SysTransactionRollback), "rolled back"
+	done := "rolled back"
 	if commit {
-		decision, done = int64(remoting.SysTransactionCommit), "committed"
+		done = "committed"
 	}
-	_, err = c.AskBroker(ctx, found.at, remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", found.Group).
-		IntField("tranStateTableOffset", found.TranStateTableOffset).IntField("commitLogOffset", found.CommitLogOffset).
-		IntField("commitOrRollback", decision))
-	if err != nil {
-		return err
-	}
-	return v.say(w, map[string]string{"position": position, "decision": done, "topic": found.Topic}, "%s %s of %s", done, position, found.Topic)
-}
-
-// findPrepared finds what waits at a position, whose broker need only be named where two have the same.
-func findPrepared(ctx context.Context, c *rocketclient.Client, position string) (found preparedMessage, err error) {
-	brokers, err := c.Brokers(ctx)
-	if err != nil {
-		return found, err
-	}
-	places := []string{}
-	for _, b := range brokers {
-		err := eachPrepared(ctx, c, b, "", func(h preparedMessage) bool {
-			if h.Position == position || h.place() == position {
-				found, places = h, append(places, h.place())
-				return false
-			}
-			return true
-		})
-		if err != nil {
-			return found, err
-		}
-	}
-	switch len(places) {
-	case 1:
-		return found, nil
-	case 0:
-		return found, fmt.Errorf("no transactional message waits at %q; duolog txn list shows those that do", position)
-	}
-	return found, fmt.Errorf("messages wait at %s; name one of them", strings.Join(places, " and "))
+	return v.say(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of %s", done, position, topic)
 }

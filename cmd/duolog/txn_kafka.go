@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 )
 
 // Kafka's transactions beside RocketMQ's transactional messages: here an id of the producer names them, there a message's position.
@@ -17,12 +17,7 @@ import (
 // underWay are the Kafka transactions that have begun and are not over everywhere. A node without a listener for Kafka's clients has none.
 func (v *txnVerbs) underWay(cmd *cobra.Command) (open []admin.Transaction, err error) {
 	err = v.dial.call(cmd, func(ctx context.Context, c *admin.Client) error {
-		all, err := c.Transactions(ctx)
-		for _, t := range all {
-			if t.UnderWay() {
-				open = append(open, t)
-			}
-		}
+		open, err = c.OpenTransactions(ctx)
 		return err
 	})
 	if errors.Is(err, errNoKafka) {

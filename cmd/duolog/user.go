@@ -12,10 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/scram"
 	"github.com/duolog/duolog/internal/text"
-	"github.com/duolog/duolog/protocol/remoting"
 )
 
 func newUser() *cobra.Command {
@@ -72,7 +71,7 @@ rocketmq.password.key.file.`,
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				err := error(nil)
 				if signs {
-					err = d.keepPassword(ctx, name, password)
+					err = admin.KeepPassword(ctx, d.connectRocketMQ, name, password)
 				} else {
 					err = c.SetPassword(ctx, name, password, iterations)
 				}
@@ -90,27 +89,6 @@ rocketmq.password.key.file.`,
 	cmd.Flags().BoolVar(&signs, "rocketmq", false, "also for RocketMQ's clients, which sign with the password: the cluster keeps it, encrypted")
 	cmd.Flags().Int32Var(&iterations, "iterations", scram.MinIterations, "how often the password is hashed, from 4096 to 16384")
 	return cmd
-}
-
-// keepPassword gives a user a password that signatures can be checked by.
-func (d *dial) keepPassword(ctx context.Context, name, password string) error {
-	c, err := d.connectRocketMQ(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }() // it has its answers
-	there, err := c.Ask(ctx, remoting.NewRequest(remoting.AuthGetUser).Field("username", name))
-	if err != nil {
-		return err
-	}
-	code := remoting.AuthUpdateUser
-	if len(there.Body) == 0 {
-		code = remoting.AuthCreateUser
-	}
-	request := remoting.NewRequest(code).Field("username", name)
-	request.Body = remoting.EncodeBody(remoting.AccessUser{Name: name, Password: password})
-	_, err = c.Ask(ctx, request)
-	return err
 }
 
 // maxPasswordBytes is what a line may have that is taken for a password.

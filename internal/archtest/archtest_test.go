@@ -85,6 +85,7 @@ func TestImports(t *testing.T) {
 		{"protocol/a.go", own + "raftlog", "protocol may not import raftlog"},
 		{"internal/vfs/a.go", own + "raftlog", "internal may not import raftlog"},
 		{"console/a.go", own + "protocol/wire", "console may not import protocol/wire"},
+		{"broker/a.go", own + "admin", "broker may not import admin"}, // programs that embed a node would link clients
 		{"broker/a.go", own + "cmd/duolog", "broker may not import cmd/duolog"},
 		{"broker/a.go", own + "test/system", "broker may not import test/system"},
 		{"cmd/duolog/a.go", own + "kafkacompat", "cmd/duolog may not import kafkacompat"},
@@ -104,8 +105,8 @@ func TestImports(t *testing.T) {
 		{"kafkacompat/fetchsession/a.go", "github.com/twmb/franz-go/pkg/kmsg", ""},
 		{"rocketcore/a_test.go", "github.com/twmb/franz-go/pkg/kmsg", ""},
 		{"rocketcore/a.go", "github.com/twmb/franz-go/pkg/kmsg",
-			"github.com/twmb/franz-go/pkg/kmsg is for protocol/kafka, kafkacompat, cmd/duolog, tests only"},
-		{"protocol/kafka/a.go", "github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kgo is for cmd/duolog, examples, tests only"},
+			"github.com/twmb/franz-go/pkg/kmsg is for protocol/kafka, kafkacompat, admin, cmd/duolog, tests only"},
+		{"protocol/kafka/a.go", "github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kgo is for admin, cmd/duolog, examples, tests only"},
 		{"kafkacompat/a_test.go", "github.com/twmb/franz-go/pkg/kadm", ""},
 		{"test/lab/a.go", "github.com/IBM/sarama", ""},
 		{"examples/go/a.go", "github.com/IBM/sarama", ""},

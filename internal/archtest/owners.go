@@ -18,8 +18,8 @@ type owner struct {
 var owners = []owner{
 	{prefix: "github.com/spf13", homes: []string{"cmd/duolog"}},
 	{prefix: "go.etcd.io/raft", homes: []string{"raftlog"}},
-	{prefix: "github.com/twmb/franz-go/pkg/kmsg", homes: []string{"protocol/kafka", "kafkacompat", "cmd/duolog"}, tests: true},
-	{prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg", homes: []string{"cmd/duolog", "examples"}, tests: true},
+	{prefix: "github.com/twmb/franz-go/pkg/kmsg", homes: []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog"}, tests: true},
+	{prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg", homes: []string{"admin", "cmd/duolog", "examples"}, tests: true},
 	{prefix: "github.com/IBM/sarama", homes: []string{"examples", "test"}},
 	{prefix: "github.com/apache/rocketmq-client-go", homes: []string{"examples", "test"}},
 	{prefix: "github.com/apache/rocketmq-clients", homes: []string{"rocketcompat/grpcapi", "cmd/duolog/workload", "examples", "test"}},

@@ -11,7 +11,9 @@ var everything = []string{"kafkacompat", "rocketcompat", "console", "protocol", 
 // rooms is the import law: a package below the key may import packages below the values, and its own room. Arrows point
 // down; what must go up is an interface of the lower package that broker or a front fills in.
 var rooms = map[string][]string{
-	"cmd/duolog":   {"broker", "protocol", "rocketcore", "kraft", "raftlog", "internal"},
+	"httpapi":      {"admin", "broker", "protocol", "kraft", "internal"},
+	"admin":        {"protocol", "rocketcore", "kraft", "internal"},
+	"cmd/duolog":   {"httpapi", "console", "admin", "broker", "protocol", "rocketcore", "kraft", "raftlog", "internal"},
 	"broker":       everything,
 	"kafkacompat":  {"protocol", "rocketcore", "kraft", "internal"},
 	"rocketcompat": {"protocol", "rocketcore", "kraft", "internal"},
@@ -24,7 +26,7 @@ var rooms = map[string][]string{
 	"release":      {},                     // what people install
 	"examples":     {},                     // what users write
 	".":            {"broker", "internal"}, // the module's root: a broker inside other programs
-	"test":         append([]string{"cmd/duolog", "broker"}, everything...),
+	"test":         append([]string{"cmd/duolog", "httpapi", "admin", "broker"}, everything...),
 }
 
 // room returns the room of a directory of the module.

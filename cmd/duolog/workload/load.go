@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 )
 
 // Protocol is the one by which a broker is reached.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/duolog/duolog/cmd/duolog/admin"
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 

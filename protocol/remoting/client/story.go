@@ -371,10 +371,13 @@ func (c *Client) groupsOf(ctx context.Context, topic string) ([]string, error) {
 	return slices.Compact(groups), nil
 }
 
+// ErrNoStory ends the error of Stories that finds no message.
+var ErrNoStory = errors.New("no client has traced one")
+
 // errNoStory says that nobody knows a message.
 func errNoStory(key, topic string) error {
 	if topic != "" {
-		return fmt.Errorf("topic %q has no message with key or id %q, and no client has traced one", topic, key)
+		return fmt.Errorf("topic %q has no message with key or id %q, and %w", topic, key, ErrNoStory)
 	}
-	return fmt.Errorf("no topic has a message with key or id %q, and no client has traced one", key)
+	return fmt.Errorf("no topic has a message with key or id %q, and %w", key, ErrNoStory)
 }

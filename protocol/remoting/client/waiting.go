@@ -67,7 +67,7 @@ func (c *Client) delayedWith(ctx context.Context, b Broker, key string) (all []w
 			return nil, err
 		}
 		for _, d := range page.Delayed {
-			if !hasKey(key, d.UniqKey, d.Keys) {
+			if !HasKey(key, d.UniqKey, d.Keys) {
 				continue
 			}
 			w, err := c.waitingAt(ctx, b, d.CommitLogOffset, d.Partition)
@@ -94,7 +94,7 @@ func (c *Client) preparedWith(ctx context.Context, b Broker, key string) (all []
 			return nil, err
 		}
 		for _, p := range page.Messages {
-			if !hasKey(key, p.UniqKey, p.Keys) {
+			if !HasKey(key, p.UniqKey, p.Keys) {
 				continue
 			}
 			w, err := c.waitingAt(ctx, b, p.CommitLogOffset, p.Partition)
@@ -126,8 +126,8 @@ func (c *Client) page(ctx context.Context, b Broker, code remoting.RequestCode, 
 	return nil
 }
 
-// hasKey says whether a message has a key: its unique id, all of its KEYS, or one of them.
-func hasKey(key, id, keys string) bool {
+// HasKey says whether a message has a key: its unique id, all of its KEYS, or one of them.
+func HasKey(key, id, keys string) bool {
 	return key == id || key == keys || slices.Contains(strings.Fields(keys), key)
 }
 

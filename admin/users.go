@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/duolog/duolog/protocol/remoting"
 )
 
 // User is somebody who can log in.
@@ -80,4 +82,25 @@ func (c *Client) RemoveUser(ctx context.Context, user string) error {
 		return ErrNoUser
 	}
 	return nil
+}
+
+// KeepPassword gives a user a password that signatures can be checked by.
+func KeepPassword(ctx context.Context, rocket RocketDialer, name, password string) error {
+	c, err := rocket(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // it has its answers
+	there, err := c.Ask(ctx, remoting.NewRequest(remoting.AuthGetUser).Field("username", name))
+	if err != nil {
+		return err
+	}
+	code := remoting.AuthUpdateUser
+	if len(there.Body) == 0 {
+		code = remoting.AuthCreateUser
+	}
+	request := remoting.NewRequest(code).Field("username", name)
+	request.Body = remoting.EncodeBody(remoting.AccessUser{Name: name, Password: password})
+	_, err = c.Ask(ctx, request)
+	return err
 }

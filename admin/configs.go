@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -138,4 +140,23 @@ func (c *Client) alter(ctx context.Context, kind kmsg.ConfigResourceType, name s
 		return fmt.Errorf("%w: %d answers to one change of configs", ErrProtocol, len(answer.Resources))
 	}
 	return refusedCode(answer.Resources[0].ErrorCode, answer.Resources[0].ErrorMessage)
+}
+
+// AtNode returns a client whose NodeConfigs and AlterNode mean another node. Both share their connections.
+func (c *Client) AtNode(id int32) *Client {
+	other := *c
+	other.node = id
+	return &other
+}
+
+// Changes sets some configs, in the order of their names, and unsets others.
+func Changes(set map[string]string, unset []string) (changes []ConfigChange) {
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		value := set[name]
+		changes = append(changes, ConfigChange{Name: name, Value: &value})
+	}
+	for _, name := range unset {
+		changes = append(changes, ConfigChange{Name: name})
+	}
+	return changes
 }

@@ -16,6 +16,9 @@ import (
 type Security struct {
 	TLS *tls.Config // its host is that of the address that is dialled
 
+	// Connect, if not nil, replaces TCP and TLS.
+	Connect func(ctx context.Context, address string) (net.Conn, error)
+
 	User, Password string // to log in at listeners for Kafka's clients
 	Mechanism      string // one of Mechanisms. Default the first
 }
@@ -31,6 +34,9 @@ const handshakeTimeout = 5 * time.Second
 
 // Dial connects to an address.
 func (s *Security) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if s != nil && s.Connect != nil {
+		return s.Connect(ctx, address)
+	}
 	d := net.Dialer{Timeout: dialTimeout}
 	socket, err := d.DialContext(ctx, network, address)
 	if err != nil || s == nil || s.TLS == nil {

@@ -337,8 +337,8 @@ func retriable(listed kadm.ListedOffsets) (err error) {
 	return err
 }
 
-// ResetGroup commits offsets for a group that has no members, by topic and partition.
-func (c *Client) ResetGroup(ctx context.Context, group string, offsets map[string]map[int32]int64) error {
+// CommitOffsets commits offsets for a group that has no members, by topic and partition.
+func (c *Client) CommitOffsets(ctx context.Context, group string, offsets map[string]map[int32]int64) error {
 	var all kadm.Offsets
 	for topic, partitions := range offsets {
 		for number, offset := range partitions {
@@ -352,4 +352,17 @@ func (c *Client) ResetGroup(ctx context.Context, group string, offsets map[strin
 func (c *Client) DeleteGroup(ctx context.Context, name string) error {
 	answer, err := c.admin.DeleteGroup(ctx, name)
 	return refused(err, answer.ErrMessage)
+}
+
+// Committed is where a group goes on in the partitions of a topic in which it has an offset.
+func (c *Client) Committed(ctx context.Context, group, topic string) (Cursor, error) {
+	committed, err := c.admin.FetchOffsets(ctx, group)
+	if err = cmp.Or(err, committed.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, err
+	}
+	at := Cursor{}
+	for partition, o := range committed[topic] {
+		at[partition] = o.At
+	}
+	return at, nil
 }

@@ -32,6 +32,7 @@ type Partition struct {
 	InSync      []int32 `json:"inSync"`
 	Start       int64   `json:"start"`
 	End         int64   `json:"end"`
+	Bytes       int64   `json:"bytes,omitempty"` // on the leader
 	// Compaction is how far the partition's leader has compacted it; nil if the topic is not compacted.
 	Compaction *kafka.Compaction `json:"compaction,omitempty"`
 }
@@ -63,6 +64,22 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int32) e
 		return err
 	}
 	return refused(answers[name].Err, answers[name].ErrMessage)
+}
+
+// ChangeTopic changes configs, grows the topic unless partitions is 0, and describes it. Configs come first: they are refused as a whole, while
+// partitions can't be taken back.
+func (c *Client) ChangeTopic(ctx context.Context, name string, partitions int32, changes []ConfigChange) (Topic, error) {
+	if len(changes) > 0 {
+		if err := c.AlterTopic(ctx, name, changes...); err != nil {
+			return Topic{}, err
+		}
+	}
+	if partitions != 0 {
+		if err := c.GrowTopic(ctx, name, partitions); err != nil {
+			return Topic{}, err
+		}
+	}
+	return c.Describe(ctx, name)
 }
 
 // DeleteTopic deletes a topic and what is in it.
@@ -114,7 +131,7 @@ func (c *Client) Describe(ctx context.Context, name string) (topic Topic, err er
 		return c.addOffsets(ctx, &topic)
 	})
 	if err == nil {
-		c.addCompactions(ctx, &topic)
+		c.addSizes(ctx, &topic)
 	}
 	if leaderless(err) && topic.Partitions != nil {
 		topic.Lacks, err = err.Error(), nil
@@ -140,8 +157,8 @@ func (c *Client) addOffsets(ctx context.Context, topic *Topic) error {
 	return cmp.Or(errStarts, errEnds, starts.Error(), ends.Error())
 }
 
-// addCompactions adds how far each partition is compacted on its leader. Where that can't be learned, it is left out.
-func (c *Client) addCompactions(ctx context.Context, topic *Topic) {
+// addSizes adds how large each partition is on its leader, and how far it is compacted. Where that can't be learned, it is left out.
+func (c *Client) addSizes(ctx context.Context, topic *Topic) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	r := kmsg.NewPtrDescribeLogDirsRequest()
@@ -157,18 +174,18 @@ func (c *Client) addCompactions(ctx context.Context, topic *Topic) {
 		for _, dir := range answer.Dirs {
 			for _, t := range dir.Topics {
 				for i := range t.Partitions {
-					topic.compacted(shard.Meta.NodeID, t.Partitions[i].Partition, kafka.CompactionIn(&t.Partitions[i].UnknownTags))
+					topic.noteSize(shard.Meta.NodeID, &t.Partitions[i])
 				}
 			}
 		}
 	}
 }
 
-// compacted notes what a node says of a partition, if it leads that.
-func (t *Topic) compacted(node, partition int32, c *kafka.Compaction) {
+// noteSize notes what a node says of a partition, if it leads that.
+func (t *Topic) noteSize(node int32, said *kmsg.DescribeLogDirsResponseDirTopicPartition) {
 	for i := range t.Partitions {
-		if p := &t.Partitions[i]; p.Number == partition && p.Leader == node {
-			p.Compaction = c
+		if p := &t.Partitions[i]; p.Number == said.Partition && p.Leader == node {
+			p.Bytes, p.Compaction = said.Size, kafka.CompactionIn(&said.UnknownTags)
 		}
 	}
 }
@@ -202,9 +219,14 @@ func (c *Client) OffsetsAt(ctx context.Context, topic string, at int64) (map[int
 	return offsets, err
 }
 
-// PurgeTopic deletes every record that a topic has now. The topic stays, and so do its offsets.
-func (c *Client) PurgeTopic(ctx context.Context, name string) error {
-	const toEnd = -1
+// AllPartitions stands in for a partition's number.
+const AllPartitions int32 = -1
+
+// PurgeTopic deletes the records below an offset, or with Latest all that there are now. The topic stays, and so do its offsets.
+func (c *Client) PurgeTopic(ctx context.Context, name string, partition int32, before int64) error {
+	if before != Latest && (partition == AllPartitions || before < 0) {
+		return fmt.Errorf("%w: an offset to purge to needs a partition, and can't be negative", ErrUsage)
+	}
 	return whileLeadersChange(ctx, changeTimeout, func() error {
 		topic, err := c.topic(ctx, name)
 		if err != nil {
@@ -212,7 +234,12 @@ func (c *Client) PurgeTopic(ctx context.Context, name string) error {
 		}
 		var all kadm.Offsets
 		for number := range topic.Partitions {
-			all.AddOffset(name, number, toEnd, -1)
+			if partition == AllPartitions || partition == number {
+				all.AddOffset(name, number, before, -1)
+			}
+		}
+		if len(all) == 0 {
+			return notFound("there is no partition %d", partition)
 		}
 		purged, err := c.admin.DeleteRecords(ctx, all)
 		return cmp.Or(err, purged.Error())

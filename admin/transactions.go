@@ -66,6 +66,12 @@ func (c *Client) Transactions(ctx context.Context, ids ...string) ([]Transaction
 	return all, nil
 }
 
+// OpenTransactions lists those that are under way.
+func (c *Client) OpenTransactions(ctx context.Context) ([]Transaction, error) {
+	all, err := c.Transactions(ctx)
+	return slices.DeleteFunc(all, func(t Transaction) bool { return !t.UnderWay() }), err
+}
+
 func transactionOf(d *kadm.DescribedTransaction) Transaction {
 	t := Transaction{
 		ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, Epoch: d.ProducerEpoch, Coordinator: d.Coordinator, TimeoutMS: d.TimeoutMillis,

@@ -1,4 +1,4 @@
-// Package admin asks and changes a cluster for the command line, by Kafka's protocol.
+// Package admin has the verbs that ask and change a cluster. The command line and the HTTP API both call them.
 //
 //	c, err := admin.Dial(ctx, "127.0.0.1:9092", "duolog")
 //	if err != nil {
@@ -8,7 +8,8 @@
 //	err = c.CreateTopic(ctx, admin.NewTopic{Name: "orders", Partitions: 4})
 //
 // franz-go's client and kadm do the asking: they find leaders and coordinators, and ask again when these change. This package adds
-// what the verbs show: their JSON, the broker's own sentences, the age of what a group has yet to read. It works against any Kafka broker.
+// what the verbs show: their JSON, the broker's own sentences, the age of what a group has yet to read. Client works against any Kafka broker.
+// The verbs about messages are functions that take a client of RocketMQ's protocol.
 package admin
 
 import (
@@ -26,6 +27,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // ErrProtocol says that the peer's bytes make no sense as Kafka.
@@ -128,7 +131,7 @@ func (w *way) ask(ctx context.Context, question func(context.Context, ...string)
 	asking, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	probe := time.AfterFunc(silence, func() {
-		if w.connected.Load() && speaksHTTP(asking, w.bootstrap) {
+		if w.connected.Load() && (w.security == nil || w.security.Connect == nil) && speaksHTTP(asking, w.bootstrap) {
 			stop(ErrHTTP)
 		}
 	})
@@ -246,3 +249,6 @@ func whileLeadersChange(ctx context.Context, patience time.Duration, ask func() 
 		}
 	}
 }
+
+// RocketDialer connects by RocketMQ's protocol, for verbs that need it only sometimes. The verb closes the client.
+type RocketDialer func(context.Context) (*client.Client, error)

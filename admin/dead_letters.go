@@ -1,0 +1,246 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/internal/text"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/remoting/client"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// letters are a group's dead letters in one queue.
+type letters struct {
+	queue      client.Queue
+	first, end int64
+}
+
+// lettersOf finds where a group's dead letters are.
+func lettersOf(ctx context.Context, c *client.Client, group string) (all []letters, sum int64, err error) {
+	queues, err := c.Queues(ctx, image.DeadLetterTopic(group))
+	if refused := new(client.Refused); errors.As(err, &refused) && refused.Code == remoting.TopicNotExist {
+		return nil, 0, nil
+	}
+	for _, q := range queues {
+		first, end, err := c.Bounds(ctx, q)
+		if err != nil {
+			return nil, 0, err
+		}
+		all, sum = append(all, letters{q, first, end}), sum+end-first
+	}
+	return all, sum, err
+}
+
+// each reads the letters up to the end that was found, oldest first in each queue.
+func (l *letters) each(ctx context.Context, c *client.Client, from int64, do func(client.Message) error) error {
+	for at := max(from, l.first); at < l.end; {
+		page, err := c.Pull(ctx, l.queue, client.PullOptions{Offset: at, Max: pullMessages})
+		if err != nil {
+			return err
+		}
+		for _, m := range page.Messages {
+			if m.Offset >= l.end {
+				return nil
+			}
+			if err := do(m); err != nil {
+				return err
+			}
+		}
+		if page.Next <= at {
+			return nil
+		}
+		at = page.Next
+	}
+	return nil
+}
+
+// DeadGroup is a group that has dead letters.
+type DeadGroup struct {
+	Group    string    `json:"group"`
+	Messages int64     `json:"messages"`
+	Last     time.Time `json:"last"` // when the latest of them was given up
+}
+
+// DeadGroups lists the groups that have dead letters.
+func DeadGroups(ctx context.Context, c *client.Client) ([]DeadGroup, error) {
+	topics, err := c.Topics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	groups := []DeadGroup{}
+	for _, topic := range slices.Sorted(slices.Values(topics)) {
+		name, ok := strings.CutPrefix(topic, image.DeadLetterPrefix)
+		if !ok {
+			continue
+		}
+		all, sum, err := lettersOf(ctx, c, name)
+		if err != nil {
+			return nil, fmt.Errorf("group %q: %w", name, err)
+		}
+		if sum == 0 {
+			continue
+		}
+		g := DeadGroup{Group: name, Messages: sum}
+		for i := range all {
+			err := all[i].each(ctx, c, all[i].end-1, func(m client.Message) error {
+				if m.Stored.After(g.Last) {
+					g.Last = m.Stored
+				}
+				return nil
+			})
+			if err != nil {
+				return nil, fmt.Errorf("group %q: %w", name, err)
+			}
+		}
+		groups = append(groups, g)
+	}
+	return groups, nil
+}
+
+// OriginTopic is the topic in which the group found the message first.
+func OriginTopic(m *client.Message) string {
+	if topic := m.Properties["DLQ_ORIGIN_TOPIC"]; topic != "" {
+		return topic
+	}
+	return m.Properties["RETRY_TOPIC"]
+}
+
+// DeadLetters returns a group's latest dead letters, the latest first, and how many it has.
+func DeadLetters(ctx context.Context, c *client.Client, group string, most int) ([]client.Message, int64, error) {
+	all, sum, err := lettersOf(ctx, c, group)
+	if err != nil {
+		return nil, 0, err
+	}
+	var found []client.Message
+	for i := range all {
+		err := all[i].each(ctx, c, all[i].end-int64(most), func(m client.Message) error {
+			found = append(found, m)
+			return nil
+		})
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+	slices.SortStableFunc(found, func(a, b client.Message) int { return b.Stored.Compare(a.Stored) })
+	return found[:min(len(found), most)], sum, nil
+}
+
+// PurgeDeadLetters deletes a group's dead letters and counts them.
+func PurgeDeadLetters(ctx context.Context, c *client.Client, group string) (int64, error) {
+	all, sum, err := lettersOf(ctx, c, group)
+	if err != nil {
+		return 0, err
+	}
+	for i := range all {
+		if err := c.Trim(ctx, all[i].queue, all[i].end); err != nil {
+			return 0, err
+		}
+	}
+	return sum, nil
+}
+
+// ResendDeadLetters sends dead letters to a topic, or to the group's retry topic. Without places it sends all, and deletes them.
+func ResendDeadLetters(ctx context.Context, c *client.Client, group, to string, places []string) (sent int, topic string, err error) {
+	r := &resending{client: c, group: group, to: to, places: map[string]bool{}}
+	for _, place := range places {
+		r.places[place] = true
+	}
+	if err := r.run(ctx); err != nil {
+		return r.sent, "", fmt.Errorf("%w (%s sent)", err, text.Count(r.sent, "message"))
+	}
+	return r.sent, r.target(), nil
+}
+
+// resending sends dead letters again.
+type resending struct {
+	client    *client.Client
+	group, to string
+	places    map[string]bool // none: all
+	sent      int
+	queues    []client.Queue // of the topic that is named
+}
+
+func (r *resending) target() string {
+	if r.to != "" {
+		return r.to
+	}
+	return image.RetryPrefix + r.group
+}
+
+func (r *resending) run(ctx context.Context) error {
+	all, sum, err := lettersOf(ctx, r.client, r.group)
+	if err != nil {
+		return err
+	}
+	if sum == 0 {
+		return notFound("group %q has no dead letters", r.group)
+	}
+	if r.to != "" {
+		if r.queues, err = QueuesFor(ctx, r.client, r.to); err != nil {
+			return err
+		}
+	}
+	some := len(r.places) > 0
+	for i := range all {
+		l := &all[i]
+		err := l.each(ctx, r.client, l.first, func(m client.Message) error {
+			place := m.Broker + "/" + m.Place()
+			if some && !r.places[place] {
+				return nil
+			}
+			delete(r.places, place)
+			return r.send(ctx, l.queue, &m)
+		})
+		if err == nil && !some {
+			err = r.client.Trim(ctx, l.queue, l.end)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(r.places) > 0 {
+		return notFound("group %q has no dead letter at %s", r.group, strings.Join(slices.Sorted(maps.Keys(r.places)), ", "))
+	}
+	return nil
+}
+
+// atFirst is a message as it was before anybody failed to consume it: what it has been through since is forgotten. Headers of a Kafka record
+// stay, whatever they are called; behind them, from ORIGIN_MESSAGE_ID on, stands what brokers have noted.
+func atFirst(m *client.Message) *client.Outgoing {
+	out := &client.Outgoing{Body: m.Body, Flag: m.Flag, FromKafka: m.ID == ""}
+	for _, p := range m.Ordered {
+		if out.FromKafka && p.Name == "ORIGIN_MESSAGE_ID" {
+			break
+		}
+		noted := !out.FromKafka && (message.Delays(p.Name) || p.Name == message.PropertyWait)
+		if !noted && !message.IsInternalName(p.Name) {
+			out.Properties = append(out.Properties, p)
+		}
+	}
+	return out
+}
+
+// send sends a message once more.
+func (r *resending) send(ctx context.Context, from client.Queue, m *client.Message) error {
+	out := atFirst(m)
+	at := from.Beside(r.target())
+	if r.to != "" {
+		at = r.queues[r.sent%len(r.queues)]
+	} else if origin := OriginTopic(m); origin != "" {
+		out.Properties = append(out.Properties, client.Property{Name: "RETRY_TOPIC", Value: origin}) // consumers take it for a message of that topic
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	if _, err := r.client.Send(ctx, at, out); err != nil {
+		return err
+	}
+	r.sent++
+	return nil
+}

@@ -1,0 +1,27 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// TestPartitioners: keys lie where librdkafka's producer puts them with the partitioner of that name (consistent_random is its own for crc32).
+func TestPartitioners(t *testing.T) {
+	queues := make([]client.Queue, 7)
+	for i := range queues {
+		queues[i] = client.Queue{Topic: "t", Partition: int32(i)}
+	}
+	keys := strings.Fields("order-0 order-1 order-2 order-3 order-4 order-5 order-6 order-7 order-8 order-9 order-10 order-11")
+	for name, want := range map[string][]int32{
+		"crc32": {3, 6, 6, 0, 5, 3, 0, 3, 0, 3, 5, 4}, "murmur2": {4, 4, 1, 4, 0, 6, 2, 1, 2, 6, 5, 1}, "fnv1a": {3, 1, 0, 5, 4, 2, 1, 6, 5, 3, 5, 3},
+	} {
+		s := &Producer{partitioner: partitioners[name], queues: queues}
+		for i, key := range keys {
+			if q, err := s.choose(key, AllPartitions, ""); err != nil || q.Partition != want[i] {
+				t.Errorf("%s puts %s into partition %d, %v; want %d", name, key, q.Partition, err, want[i])
+			}
+		}
+	}
+}

@@ -1,0 +1,275 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/duolog/duolog/internal/ticks"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// Cursor is a place in a topic: an offset for each partition.
+type Cursor map[int32]int64
+
+// ReadOptions say what to read of a topic. Reading begins at From; in partitions that it lacks, at Time; without that, at the first record or,
+// backward, behind the last.
+type ReadOptions struct {
+	From      Cursor
+	Time      time.Time // of storing
+	Backward  bool
+	Partition *int32 // nil: all
+	Limit     int    // messages
+
+	Tag, Filter string // as in a subscription: tags, or SQL92
+	Contains    string // in the body or in a property
+
+	// MaxRecords and MaxBytes end the scan once it has passed them. 0: no bound.
+	MaxRecords, MaxBytes int64
+}
+
+// Page is what Read found. It has all matching messages between its two cursors.
+type Page struct {
+	Messages       []client.Message // the oldest first
+	Previous, Next Cursor
+	Older, Newer   bool  // there are records before Previous, and from Next on
+	Records, Bytes int64 // that were scanned
+	Exhausted      bool  // the scan has ended at its bound
+}
+
+const (
+	pullMessages = 32
+	// A scan goes through a partition in steps. They grow while they stay well within these bounds.
+	stepMessages = 2048
+	stepBytes    = 2 << 20
+	// filteredStep bounds the offsets of a step where the broker filters, and so reads more than it returns.
+	filteredStep = 4096
+	// askedAtOnce is how many partitions are asked for their offsets at a time.
+	askedAtOnce = 16
+)
+
+// scan merges the partitions of a topic by the times at which messages were stored.
+type scan struct {
+	ReadOptions
+	client *client.Client
+	parts  []*partitionScan
+	page   Page
+}
+
+// partitionScan has scanned the offsets between began and at.
+type partitionScan struct {
+	queue      client.Queue
+	first, end int64
+	began, at  int64
+	stop       int64 // first or end
+	step       int64
+	found      []client.Message // not yet on the page, in the order of the scan
+}
+
+// Read returns a page of a topic's messages. It joins no group and does not wait.
+func Read(ctx context.Context, c *client.Client, topic string, o ReadOptions) (Page, error) {
+	s := &scan{ReadOptions: o, client: c}
+	if err := s.open(ctx, topic); err != nil {
+		return Page{}, err
+	}
+	for len(s.page.Messages) < o.Limit {
+		if err := s.fill(ctx); err != nil {
+			return Page{}, err
+		}
+		p := s.nearest()
+		if p == nil {
+			break
+		}
+		s.page.Messages, p.found = append(s.page.Messages, p.found[0]), p.found[1:]
+	}
+	return s.finish(), nil
+}
+
+// Await returns when a partition may have a record at or after a cursor, or when the time is over.
+func Await(ctx context.Context, c *client.Client, topic string, at Cursor, wait time.Duration) error {
+	queues, err := c.Queues(ctx, topic)
+	if err != nil {
+		return err
+	}
+	waiting, stop := context.WithTimeout(ctx, wait)
+	defer stop()
+	var all sync.WaitGroup
+	for _, q := range queues {
+		if offset, ok := at[q.Partition]; ok {
+			all.Go(func() {
+				for range ticks.Every(waiting, retryPause) { // brokers may answer early, or refuse during an election
+					next, err := c.PullBodies(waiting, q, client.PullOptions{Offset: offset, Max: 1, Wait: wait}, func([]byte) {})
+					if err == nil && next != offset {
+						stop()
+					}
+				}
+			})
+		}
+	}
+	<-waiting.Done()
+	all.Wait()
+	return ctx.Err()
+}
+
+// open finds where to begin in each partition.
+func (s *scan) open(ctx context.Context, topic string) error {
+	queues, err := s.client.Queues(ctx, topic)
+	if err != nil {
+		return err
+	}
+	if s.Partition != nil {
+		if queues = slices.DeleteFunc(queues, func(q client.Queue) bool { return q.Partition != *s.Partition }); len(queues) == 0 {
+			return notFound("topic %q has no partition %d, or it has no leader", topic, *s.Partition)
+		}
+	}
+	var all errgroup.Group
+	all.SetLimit(askedAtOnce)
+	for _, q := range queues {
+		p := &partitionScan{queue: q, step: int64(min(s.Limit/len(queues)+1, pullMessages))}
+		s.parts = append(s.parts, p)
+		all.Go(func() error { return s.seek(ctx, p) })
+	}
+	return all.Wait()
+}
+
+func (s *scan) seek(ctx context.Context, p *partitionScan) (err error) {
+	if p.first, p.end, err = s.client.Bounds(ctx, p.queue); err != nil {
+		return err
+	}
+	if p.at, p.stop = p.first, p.end; s.Backward {
+		p.at, p.stop = p.end, p.first
+	}
+	if from, ok := s.From[p.queue.Partition]; ok {
+		p.at = from
+	} else if !s.Time.IsZero() {
+		p.at, err = s.client.OffsetAt(ctx, p.queue, s.Time)
+	}
+	p.at = min(max(p.at, p.first), p.end)
+	p.began = p.at
+	return err
+}
+
+// fill scans until every partition has a message or has none left. Partitions take turns, so that they share the bound.
+func (s *scan) fill(ctx context.Context) error {
+	for again := true; again; {
+		again = false
+		for _, p := range s.parts {
+			if len(p.found) > 0 || p.at == p.stop {
+				continue
+			}
+			if s.MaxRecords > 0 && s.page.Records >= s.MaxRecords || s.MaxBytes > 0 && s.page.Bytes >= s.MaxBytes {
+				s.page.Exhausted = true
+				return nil
+			}
+			if err := s.advance(ctx, p); err != nil {
+				return err
+			}
+			again = true
+		}
+	}
+	return nil
+}
+
+func (s *scan) brokerFilters() bool { return s.Filter != "" || s.Tag != "" && s.Tag != "*" }
+
+// advance scans one step. Brokers only read forward, so a step backward that turns out too large begins again, smaller.
+func (s *scan) advance(ctx context.Context, p *partitionScan) error {
+	from, to := p.at, min(p.at+p.step, p.end)
+	if s.Backward {
+		from, to = max(p.at-p.step, p.first), p.at
+	}
+	var got []client.Message
+	at, size := from, 0
+	for at < to && size < stepBytes && len(got) < stepMessages {
+		page, err := s.client.Pull(ctx, p.queue, client.PullOptions{Offset: at, Max: int(min(to-at, stepMessages)), Tag: s.Tag, SQL: s.Filter})
+		if err != nil {
+			return err
+		}
+		for _, m := range page.Messages {
+			if m.Offset < to {
+				got, size = append(got, m), size+sizeOf(&m)
+			}
+		}
+		if page.Next <= at { // an open transaction holds the rest back
+			if to, p.end = at, at; !s.Backward {
+				p.stop = at
+			}
+			break
+		}
+		at = page.Next
+	}
+	switch {
+	case at < to:
+		if p.step = max((to-from)/4, 1); s.Backward {
+			return s.advance(ctx, p)
+		}
+		to = at
+	case size < stepBytes/2 && len(got) < stepMessages/2 && (!s.brokerFilters() || p.step < filteredStep):
+		p.step *= 2
+	}
+	if s.page.Bytes += int64(size); s.brokerFilters() {
+		s.page.Records += to - from
+	} else {
+		s.page.Records += int64(len(got)) // the gaps of a compacted topic cost nothing
+	}
+	p.at, p.found = to, slices.DeleteFunc(got, func(m client.Message) bool { return !contains(&m, s.Contains) })
+	if s.Backward {
+		p.at = from
+		slices.Reverse(p.found)
+	}
+	return nil
+}
+
+func sizeOf(m *client.Message) int {
+	size := len(m.Body)
+	for _, p := range m.Ordered {
+		size += len(p.Name) + len(p.Value)
+	}
+	return size
+}
+
+func contains(m *client.Message, wanted string) bool {
+	return bytes.Contains(m.Body, []byte(wanted)) || slices.ContainsFunc(m.Ordered, func(p client.Property) bool { return strings.Contains(p.Value, wanted) })
+}
+
+// nearest is the partition whose message comes next, nil if none has any.
+func (s *scan) nearest() (best *partitionScan) {
+	for _, p := range s.parts {
+		if len(p.found) > 0 && (best == nil || p.found[0].Stored.Before(best.found[0].Stored) != s.Backward) {
+			best = p
+		}
+	}
+	return best
+}
+
+// finish sets the cursors. They keep the place in partitions that have no leader at the moment.
+func (s *scan) finish() Page {
+	page := s.page
+	page.Previous, page.Next = Cursor{}, Cursor{}
+	if s.Partition == nil {
+		maps.Copy(page.Previous, s.From)
+		maps.Copy(page.Next, s.From)
+	}
+	for _, p := range s.parts {
+		low, high := min(p.began, p.at), min(max(p.began, p.at), p.end)
+		switch {
+		case len(p.found) == 0:
+		case s.Backward:
+			low = p.found[0].Offset + 1
+		default:
+			high = p.found[0].Offset
+		}
+		page.Previous[p.queue.Partition], page.Next[p.queue.Partition] = low, high
+		page.Older, page.Newer = page.Older || low > p.first, page.Newer || high < p.end
+	}
+	if s.Backward {
+		slices.Reverse(page.Messages)
+	}
+	return page
+}

@@ -1,0 +1,173 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/duolog/duolog/internal/text"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// Reset says where a group's offsets are to go. An offset outside of a partition becomes its nearest end.
+type Reset struct {
+	To     string    `json:"to"` // earliest, latest, or the name of one of the next three fields
+	Offset *int64    `json:"offset,omitempty"`
+	Shift  *int64    `json:"shift,omitempty"`
+	Time   time.Time `json:"time,omitzero"`
+	Stored bool      `json:"stored,omitempty"` // Time is that at which records were stored, not their own
+	// Topics has partitions by topic; none mean all. Without topics, the offsets move that the group has.
+	Topics map[string][]int32 `json:"topics,omitempty"`
+	DryRun bool               `json:"dryRun,omitempty"`
+
+	rocket *client.Client // with Stored: Kafka's protocol knows no such time
+}
+
+// ResetGroup moves the offsets of a group without members.
+func (c *Client) ResetGroup(ctx context.Context, rocket RocketDialer, group string, r Reset) (moves []Move, err error) {
+	switch {
+	case r.To == "earliest", r.To == "latest", r.To == "shift" && r.Shift != nil:
+	case r.To == "offset" && r.Offset != nil && *r.Offset >= 0, r.To == "time" && r.Time.UnixMilli() >= 0:
+	default:
+		return nil, fmt.Errorf("%w: to is earliest, latest, offset with an offset from 0, time with a time since 1970, or shift with a shift", ErrUsage)
+	}
+	if r.Stored {
+		if r.rocket, err = rocket(ctx); err != nil {
+			return nil, err
+		}
+		defer func() { _ = r.rocket.Close() }() // it only read
+	}
+	if moves, err = r.plan(ctx, c, group); err == nil && !r.DryRun {
+		err = c.CommitOffsets(ctx, group, targets(moves))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("group %q: %w", group, err)
+	}
+	return moves, nil
+}
+
+// Move is one partition of a reset.
+type Move struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"` // -1: nothing was committed
+	To        int64  `json:"to"`
+}
+
+// plan works out where the group's offsets are to go.
+func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, error) {
+	g, err := c.DescribeGroup(ctx, group)
+	switch {
+	case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
+		return nil, err
+	case len(g.Members) > 0:
+		return nil, conflict("it has %s, which would overwrite its offsets; stop them first", text.Count(len(g.Members), "member"))
+	}
+	wanted := map[string][]int32{}
+	maps.Copy(wanted, r.Topics)
+	committed := map[string]map[int32]int64{}
+	for _, p := range g.Offsets {
+		if p.Committed < 0 {
+			continue
+		}
+		if committed[p.Topic] == nil {
+			committed[p.Topic] = map[int32]int64{}
+		}
+		committed[p.Topic][p.Partition] = p.Committed
+		if len(r.Topics) == 0 && p.End >= 0 {
+			wanted[p.Topic] = append(wanted[p.Topic], p.Partition)
+		}
+	}
+	if len(wanted) == 0 {
+		return nil, errors.New("it has no offsets that could be moved; name topics (--topic)")
+	}
+	moves := []Move{}
+	for topic, numbers := range wanted {
+		more, err := r.moves(ctx, c, topic, numbers, committed[topic])
+		if err != nil {
+			return nil, fmt.Errorf("topic %q: %w", topic, err)
+		}
+		moves = append(moves, more...)
+	}
+	slices.SortFunc(moves, func(a, b Move) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return moves, nil
+}
+
+// moves finds the targets in one topic, in all of its partitions if none is named.
+func (r *Reset) moves(ctx context.Context, c *Client, topic string, numbers []int32, committed map[int32]int64) ([]Move, error) {
+	starts, err := c.OffsetsAt(ctx, topic, Earliest)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := c.OffsetsAt(ctx, topic, Latest)
+	if err != nil {
+		return nil, err
+	}
+	times := ends
+	if r.To == "time" {
+		if r.Stored {
+			times, err = r.rocket.StoredFrom(ctx, topic, r.Time)
+		} else {
+			times, err = c.OffsetsAt(ctx, topic, r.Time.UnixMilli())
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if len(numbers) == 0 {
+		numbers = slices.Collect(maps.Keys(starts))
+	}
+	slices.Sort(numbers)
+	var moves []Move
+	for _, number := range slices.Compact(numbers) {
+		start, ok := starts[number]
+		if !ok {
+			return nil, fmt.Errorf("there is no partition %d, or it has no leader", number)
+		}
+		m := Move{Topic: topic, Partition: number, From: -1}
+		if from, ok := committed[number]; ok {
+			m.From = from
+		}
+		if _, known := times[number]; !known {
+			return nil, fmt.Errorf("RocketMQ's clients can't read partition %d, so nobody says when its records were stored; leave out --stored", number)
+		}
+		m.To = min(max(r.target(m.From, start, ends[number], times[number]), start), ends[number])
+		moves = append(moves, m)
+	}
+	return moves, nil
+}
+
+// target is where a partition's offset is to go, if it lies in the partition.
+func (r *Reset) target(from, start, end, atTime int64) int64 {
+	switch r.To {
+	case "earliest":
+		return start
+	case "latest":
+		return end
+	case "time":
+		return atTime
+	case "shift":
+		return max(from, start) + min(*r.Shift, end-start)
+	default:
+		return *r.Offset
+	}
+}
+
+func targets(moves []Move) map[string]map[int32]int64 {
+	offsets := map[string]map[int32]int64{}
+	for _, m := range moves {
+		if offsets[m.Topic] == nil {
+			offsets[m.Topic] = map[int32]int64{}
+		}
+		offsets[m.Topic][m.Partition] = m.To
+	}
+	return offsets
+}
