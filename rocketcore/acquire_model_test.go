@@ -73,7 +73,7 @@ func TestLeaseModel(t *testing.T) {
 // TestLeaseModelNotices takes away what keeps the promises.
 func TestLeaseModelNotices(t *testing.T) {
 	for name, breaks := range map[string]InjectedFaults{
-		"lent twice": {LendTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true},
+		"lent twice": {LendTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true}, "dropped": {DropLapsed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

@@ -17,6 +17,7 @@ type clients struct {
 	running sync.WaitGroup
 	table   *table
 	ledger  *ledger
+	tasks   *tasks
 
 	mu      sync.Mutex
 	awaited map[history.Record]bool // guarded by mu; what was promised and comes later, or has come
@@ -24,13 +25,14 @@ type clients struct {
 
 func newClients(w *World) *clients {
 	c := &clients{w: w, admin: w.newKafka("audit", 0), closing: make(chan struct{}), awaited: map[history.Record]bool{}}
-	c.table, c.ledger = newTable(c), newLedger(c)
+	c.table, c.ledger, c.tasks = newTable(c), newLedger(c), &tasks{c: c}
 	return c
 }
 
 // prepare waits until the cluster has the topics.
 func (c *clients) prepare() bool {
-	return c.insist("the topic can't be created", func() error { return c.admin.createTopic(c.w.profile.partitions) }) && c.table.prepare() && c.ledger.prepare()
+	return c.insist("the topic can't be created", func() error { return c.admin.createTopic(c.w.profile.partitions) }) &&
+		c.table.prepare() && c.ledger.prepare() && c.tasks.prepare()
 }
 
 // insist tries until it works, or the cluster has had time enough.
@@ -73,6 +75,7 @@ func (c *clients) start() {
 	}
 	c.table.start()
 	c.ledger.start()
+	c.tasks.start()
 }
 
 // over says that clients should not begin anything new.

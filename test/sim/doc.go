@@ -34,6 +34,8 @@
 //     stays open, and offsets that were committed in transactions are those of the records that are there: ledger.
 //  11. A partition of a group of the consumer protocol (KIP-848) has one member at a time, as the members see it, and each has one when the
 //     faults are over: division.
+//  12. Leases, in a group that pops and shares: an acknowledged record is not delivered again, nor one that another consumer has. One whose lease has
+//     lapsed is, with its attempts counted, until it is one dead letter: tasks.
 //
 // For most there is a test that takes away what it rests on, and wants the simulation to fail.
 //

@@ -11,6 +11,7 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kafkacompat"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/txn"
 )
@@ -161,6 +162,7 @@ func (n *node) options(l *life) broker.Options {
 		},
 		SegmentBytes: 3 << 20, HashInterval: 32, MaxMessageBytes: 64 << 10, MemoryBytes: 64 << 20, DrainTimeout: time.Second,
 		Groups: n.w.profile.groups(), KafkaTransactions: txn.Options{InjectedFaults: n.w.profile.txnFaults},
+		Share:          kafkacompat.ShareOptions{Lock: shareLock, MinLock: shareLock},
 		Cleaner:        rocketcore.CleanerOptions{Backoff: n.w.profile.cleaning},
 		InjectedFaults: n.w.profile.breaks, NoTraceTopic: true, Transactions: broker.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
 	}

@@ -34,6 +34,8 @@ type Profile struct {
 	transactors int            // producers of transactions, each with an id of its own
 	rivals      int            // transformers that have one transactional id together
 	processors  int            // transformers that are members of a group
+	poppers     int            // consumers that pop tasks
+	sharers     int            // members of the same group that are Kafka's share consumers
 	think       time.Duration  // at most, between two batches of a client
 	weights     faults.Weights // of faults
 	copied      bool           // the cluster begins on copies of its disks, see World.restore
@@ -73,6 +75,7 @@ func NewProfile(seed uint64) *Profile {
 	p.rocketTable = rng.IntN(2) == 0
 	p.transactors, p.rivals = faults.Pick(rng, 0, 1, 2), faults.Pick(rng, 0, 2)
 	p.consumers, p.processors = faults.Pick(rng, 0, 2, 3), faults.Pick(rng, 0, 0, 2)
+	p.poppers, p.sharers = faults.Pick(rng, 0, 0, 2), faults.Pick(rng, 0, 0, 2)
 	return p
 }
 
@@ -85,6 +88,7 @@ func (p *Profile) ledger() bool { return p.transactors+p.rivals+p.processors > 0
 // idle leaves the cluster to those that are always there: one consumer, and one producer each of delayed and transactional messages.
 func (p *Profile) idle() {
 	p.producers, p.plain, p.members, p.consumers, p.retriers, p.updaters, p.transactors, p.rivals, p.processors = 0, 0, 0, 0, 0, 0, 0, 0, 0
+	p.poppers, p.sharers = 0, 0
 }
 
 // only makes some faults happen and no others.

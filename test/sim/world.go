@@ -52,8 +52,8 @@ type Report struct {
 	Elapsed    time.Duration // virtual
 }
 
-// Run is a whole simulation. Echo, if it is not nil, gets each event when it happens. It must be called in a synctest bubble.
-func Run(seed uint64, p *Profile, echo func(string)) *Report {
+// newWorld starts the nodes.
+func newWorld(seed uint64, p *Profile, echo func(string)) *World {
 	w := &World{seed: seed, profile: p, random: newChance(seed, 2), start: time.Now(), echo: echo, net: newNetwork(seed, p.delay)}
 	w.history = history.NewLog(&w.told)
 	w.ctx, w.stop = context.WithCancel(context.Background())
@@ -61,16 +61,22 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 	for i := range p.nodes {
 		w.machines = append(w.machines, newNode(w, hostID(i+1)))
 	}
-	r := &Report{}
 	for _, n := range w.nodes() {
 		n.start()
 	}
+	return w
+}
+
+// Run is a whole simulation. Echo, if it is not nil, gets each event when it happens. It must be called in a synctest bubble.
+func Run(seed uint64, p *Profile, echo func(string)) *Report {
+	w, r := newWorld(seed, p, echo), &Report{}
 	if clients := newClients(w); clients.prepare() && (!p.copied || w.restore(clients)) {
 		clients.start()
 		w.hurt()
 		w.calm()
 		if clients.finish() && clients.audit() && clients.table.audit() && clients.ledger.audit() {
 			clients.table.judge()
+			clients.tasks.judge()
 			r.History = w.judge()
 		}
 	}

@@ -164,6 +164,10 @@ func (c *Acquire) lendAgain(s *applying, q *LeasedQueue, a *Acquired) {
 			if count++; count > c.Times {
 				return
 			}
+			if s.faults.DropLapsed {
+				s.Leases.settle(q, s.Leases.row(LeaseKey{q.ID, at}))
+				return
+			}
 			if s.faults.Uncounted {
 				count = l.Count
 			}

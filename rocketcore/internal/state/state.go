@@ -63,6 +63,8 @@ type Faults struct {
 	ForgetAccepted bool
 	// Uncounted does not count how often a record is lent.
 	Uncounted bool
+	// DropLapsed settles a record whose lease has lapsed, instead of lending it again.
+	DropLapsed bool
 }
 
 // Effects are what an entry did besides changing the state: what others have to be told, and what there is to count. None of it is state.

@@ -1,0 +1,105 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// popper is a RocketMQ consumer that pops tasks. It acknowledges most, changes the invisible time of some, and forgets others. It asks any
+// node, so most of its requests are forwarded.
+type popper struct {
+	*rocket
+	tasks *tasks
+}
+
+// popped is a delivery with its receipt handle.
+type popped struct {
+	*delivery
+	queue  client.Queue
+	handle remoting.PopHandle
+}
+
+func newPopper(t *tasks, number int) *popper { return &popper{newRocket(t.c, "popper", number), t} }
+
+func (p *popper) run() {
+	defer p.close()
+	for !p.tasks.drained.Load() && p.c.w.sleep(time.Duration(p.rng.Int64N(int64(100*time.Millisecond)))) {
+		queues, err := p.queues(taskTopic)
+		if err != nil {
+			continue
+		}
+		invisible := faults.Pick(p.rng, 50*time.Millisecond, 500*time.Millisecond, 2*time.Second)
+		for _, m := range p.pop(faults.Pick(p.rng, queues...), 1+p.rng.IntN(8), invisible, 100*time.Millisecond) {
+			switch n := p.rng.IntN(10); {
+			case n < 2:
+				_ = p.hide(m, faults.Pick(p.rng, 0, 200*time.Millisecond, 3*time.Second)) // the history has both outcomes
+			case n < 9 && !m.task.hopeless():
+				_ = p.ack(m) // as above
+			}
+		}
+	}
+}
+
+// aboutTasks is a request of the group about a queue.
+func aboutTasks(code remoting.RequestCode, q client.Queue) *remoting.Command {
+	return remoting.NewRequest(code).Field("consumerGroup", taskGroup).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).Field("bname", q.Broker)
+}
+
+// pop returns nothing if it fails.
+func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (got []*popped) {
+	request := aboutTasks(remoting.PopMessage, q).IntField("maxMsgNums", int64(count)).IntField("invisibleTime", invisible.Milliseconds()).
+		IntField("pollTime", wait.Milliseconds()).IntField("initMode", remoting.PopFromMin)
+	var answer *remoting.Command
+	asked := time.Now()
+	if p.with(p.anybody(), func(ctx context.Context, b *client.Client) (err error) {
+		answer, err = b.Ask(ctx, request)
+		if refused, ok := errors.AsType[*client.Refused](err); err != nil && (!ok || refused.Code != remoting.PollingTimeout) {
+			p.tasks.note(func() { p.tasks.lost++ })
+		}
+		return err
+	}) != nil {
+		return nil
+	}
+	fields := answer.Reader()
+	handle := remoting.PopHandle{PopTime: fields.Int64("popTime"), ReviveQueue: fields.Int32("reviveQid"), Retry: "0", Broker: q.Broker}
+	for body := answer.Body; len(body) > 0; {
+		m, rest, err := remoting.DecodeMessage(body)
+		if err != nil {
+			p.c.w.violate("leases: the answer to a pop is malformed: %v", err)
+			return nil
+		}
+		handle.QueueID, handle.Offset, body = m.QueueID, m.QueueOffset, rest
+		d := p.tasks.delivered(string(m.Body), &delivery{attempt: int(m.ReconsumeTimes) + 1, asked: asked, until: asked.Add(invisible)})
+		got = append(got, &popped{d, q, handle})
+	}
+	return got
+}
+
+func (p *popper) ack(m *popped) error {
+	return p.tasks.accept(m.delivery, func() error { return p.settle(m, aboutTasks(remoting.AckMessage, m.queue)) })
+}
+
+// hide changes the invisible time. Until that is confirmed, only the earlier of the two ends is promised.
+func (p *popper) hide(m *popped, invisible time.Duration) error {
+	until := time.Now().Add(invisible)
+	if until.Before(m.until) {
+		p.tasks.note(func() { m.until = until })
+	}
+	err := p.settle(m, aboutTasks(remoting.ChangeMessageInvisibleTime, m.queue).IntField("invisibleTime", invisible.Milliseconds()))
+	if err == nil {
+		p.tasks.note(func() { m.until = until })
+	}
+	return err
+}
+
+func (p *popper) settle(m *popped, request *remoting.Command) error {
+	return p.with(p.anybody(), func(ctx context.Context, b *client.Client) error {
+		_, err := b.Ask(ctx, request.Field("extraInfo", m.handle.String()).IntField("offset", m.handle.Offset))
+		return err
+	})
+}

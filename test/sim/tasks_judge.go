@@ -1,0 +1,107 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// task is what the clients know of a record.
+type task struct {
+	number     int
+	stored     bool // its producer was told so
+	deliveries []*delivery
+	acceptSent bool      // with or without an answer
+	rejectSent bool      // the same
+	accepted   time.Time // when an acknowledgement was first confirmed
+	dead       []int     // the attempts that each of its dead letters names
+}
+
+// hopeless tasks are never acknowledged.
+func (t *task) hopeless() bool { return t.number%8 == 5 }
+
+// delivery is a record that a consumer got. The lease began between asked and answered.
+type delivery struct {
+	task            *task
+	attempt         int
+	asked, answered time.Time
+	until           time.Time // nobody else may get the record before
+	// shared says that a member of the share group got it. If that loses its connection, the lease ends at once and does not count.
+	shared bool
+}
+
+// logTick is the resolution of the log's time.
+const logTick = time.Millisecond
+
+// delivered adds a delivery to the history, and checks it against the earlier ones.
+func (t *tasks) delivered(value string, d *delivery) *delivery {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	number, err := strconv.Atoi(value)
+	if err != nil || number < 0 || number >= len(t.all) {
+		t.c.w.violate("leases: a record holds what nobody has sent: %q", value)
+		d.task = &task{}
+		return d
+	}
+	d.task, d.answered = t.all[number], time.Now()
+	if wrong := d.wrong(t.c.w.profile.clockError == 0); wrong != "" {
+		t.c.w.violate("leases: task %d %s", number, wrong)
+	}
+	d.task.deliveries = append(d.task.deliveries, d)
+	return d
+}
+
+func (d *delivery) wrong(trueClocks bool) string {
+	if at := d.task.accepted; !at.IsZero() && d.asked.After(at) {
+		return "is delivered after it was acknowledged"
+	}
+	if d.attempt < 1 || d.attempt > maxAttempts {
+		return fmt.Sprintf("is miscounted: attempt %d of %d", d.attempt, maxAttempts)
+	}
+	for _, other := range d.task.deliveries {
+		later := d.asked.After(other.answered) // else their answers may have overtaken each other
+		switch {
+		case later && d.attempt < other.attempt, d.attempt == other.attempt && !other.shared && (later || !d.shared):
+			return fmt.Sprintf("is miscounted: attempt %d after attempt %d", d.attempt, other.attempt)
+		case trueClocks && d.attempt > other.attempt && d.answered.Add(2*logTick).Before(other.until):
+			return fmt.Sprintf("is delivered while another consumer has it for %v more", other.until.Sub(d.answered))
+		}
+	}
+	return ""
+}
+
+// accept acknowledges a delivery by send, and notes what came of it.
+func (t *tasks) accept(d *delivery, send func() error) error {
+	t.note(func() { d.task.acceptSent = true })
+	err := send()
+	t.note(func() {
+		if err == nil && d.task.accepted.IsZero() {
+			d.task.accepted = time.Now()
+		}
+	})
+	return err
+}
+
+// judge checks what only the whole history shows.
+func (t *tasks) judge() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	deliveries, dead := 0, 0
+	for _, one := range t.all {
+		seen, counted := map[int]bool{}, slices.Max(append([]int{0}, one.dead...))
+		for _, d := range one.deliveries {
+			seen[d.attempt], counted = true, max(counted, d.attempt)
+		}
+		switch {
+		case len(one.dead) > 1:
+			t.c.w.violate("leases: task %d has %d dead letters", one.number, len(one.dead))
+		case len(one.dead) == 1 && !one.rejectSent && one.dead[0] != maxAttempts:
+			t.c.w.violate("leases: task %d is a dead letter after %d attempts of %d", one.number, one.dead[0], maxAttempts)
+		case counted > len(seen)+t.lost:
+			t.c.w.violate("leases: task %d is miscounted: %d attempts, of which %d were seen and %d may be lost", one.number, counted, len(seen), t.lost)
+		}
+		deliveries, dead = deliveries+len(one.deliveries), dead+len(one.dead)
+	}
+	t.c.w.event("leases: %d tasks, %d deliveries, %d dead letters, %d acquisitions without an answer", len(t.all), deliveries, dead, t.lost)
+}

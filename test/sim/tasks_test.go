@@ -1,0 +1,181 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+var leaseSeeds = flag.Uint64("sim.leases", 2, "how many seeds TestSimLeases runs")
+
+// lease leaves the cluster to a group that pops and shares.
+func (p *Profile) lease(faults ...string) {
+	p.only(faults...)
+	p.idle()
+	p.poppers, p.sharers, p.think = 2, 1, time.Second
+}
+
+// TestSimLeases runs leases through crashes, changes of leaders and clocks that jump.
+func TestSimLeases(t *testing.T) {
+	for seed := *first; seed < *first+*leaseSeeds; seed++ {
+		p := NewProfile(seed)
+		p.lease("kill", "power", "stop", "clock")
+		if r := simulate(t, seed, p); len(r.Violations) > 0 {
+			t.Errorf("seed %d: %s", seed, story(r))
+		}
+	}
+}
+
+// TestSimNoticesLeasesWithoutSafeguards takes away, one at a time, what the promises of leases rest on.
+func TestSimNoticesLeasesWithoutSafeguards(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		breakIt func(*Profile)
+		reason  string
+	}{
+		{"a lease does not hide its record", func(p *Profile) { p.breaks.LendTwice = true }, "while another consumer has it"},
+		{"acknowledgements are forgotten", func(p *Profile) { p.breaks.ForgetAccepted = true }, "after it was acknowledged"},
+		{"attempts are not counted", func(p *Profile) { p.breaks.Uncounted = true }, "is miscounted"},
+		{"a lapsed lease is dropped", func(p *Profile) { p.breaks.DropLapsed, p.patience = true, 30*time.Second }, "neither acknowledged nor a dead letter"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			notices(t, func(p *Profile) {
+				p.lease("kill")
+				p.duration = 4 * time.Second
+				c.breakIt(p)
+			}, c.reason)
+		})
+	}
+}
+
+// TestHangingConsumer has ten consumers of both protocols on one queue of a cluster. One takes a task and hangs. The others finish all other
+// tasks meanwhile, and get that one when its invisible time is over, within 100 ms of virtual time.
+func TestHangingConsumer(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name             string
+		shares           bool          // the consumer that hangs is Kafka's
+		sharers          int           // of the nine others
+		invisible, later time.Duration // later is what it changes the time to; 0: it does not
+	}{
+		{name: "POP", invisible: 1300 * ms},
+		{name: "longer than many long polls", sharers: 4, invisible: 10010 * ms},
+		{name: "extended", sharers: 4, invisible: 900 * ms, later: 2020 * ms},
+		{name: "shortened", invisible: time.Hour, later: 310 * ms},
+		{name: "shortened, for a share group", sharers: 9, invisible: time.Hour, later: 10 * ms},
+		{name: "acquisition lock", shares: true, sharers: 9, invisible: shareLock},
+		{name: "acquisition lock, for POP", shares: true, invisible: shareLock},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			onOneQueue(t, func(t *testing.T, tasks *tasks, q client.Queue) {
+				producer, popper, sharer := tasks.kafka("tasks", 91), newPopper(tasks, 100), newSharer(tasks, 120)
+				defer producer.close()
+				defer popper.close()
+				defer sharer.close()
+				tasks.write(producer, 1)
+				due := time.Now().Add(c.invisible)
+				var held []*popped
+				if c.shares {
+					sharer.acquire(0, 1, 0)
+				} else {
+					held = popper.pop(q, 1, c.invisible, 0)
+				}
+				stop := work(t, tasks, q, 9-c.sharers, c.sharers)
+				defer stop()
+				for range 40 {
+					tasks.write(producer, 1)
+				}
+				if c.later > 0 {
+					tasks.c.w.sleep(200 * ms) // the others wait in long polls by then
+					due = time.Now().Add(c.later)
+					must.OK(t, popper.hide(held[0], c.later))
+				}
+				tasks.c.w.sleep(time.Until(due) + time.Second)
+				stop()
+				if i := slices.IndexFunc(tasks.all[1:], func(k *task) bool {
+					return len(k.deliveries) != 1 || k.accepted.IsZero() || k.accepted.After(due)
+				}); i >= 0 {
+					t.Errorf("a task has waited for the consumer that hangs: %+v", tasks.all[1+i])
+				}
+				got := tasks.all[0].deliveries
+				if len(got) != 2 || got[1].attempt != 2 {
+					t.Fatalf("its task was delivered %d times", len(got))
+				}
+				late := got[1].answered.Sub(due)
+				if t.Logf("its task came again %v after its time", late); late < -logTick || late > 100*ms {
+					t.Error("that is not within 100 ms")
+				}
+			})
+		})
+	}
+}
+
+// onOneQueue runs a test on a cluster without faults whose topic of tasks has one queue.
+func onOneQueue(t *testing.T, test func(*testing.T, *tasks, client.Queue)) {
+	bubble.Test(t, func(t *testing.T) {
+		p := NewProfile(1)
+		p.lease()
+		p.partitions, p.delay, p.diskTime = 1, 200*time.Microsecond, time.Millisecond
+		w := newWorld(1, p, nil)
+		defer func() {
+			if w.end(); len(w.violations) > 0 {
+				t.Error(w.violations)
+			}
+		}()
+		c := newClients(w)
+		if !w.awaitNodes(w.nodes()...) || !c.tasks.prepare() {
+			return
+		}
+		w.sleep(10 * time.Second) // shards go to their preferred leaders once
+		r := newRocket(c, "test", 92)
+		defer r.close()
+		queues, err := r.queues(taskTopic)
+		must.OK(t, err)
+		test(t, c.tasks, queues[0])
+	})
+}
+
+// work starts consumers that wait in long polls and acknowledge all that they get.
+func work(t *testing.T, tasks *tasks, q client.Queue, poppers, sharers int) (stop func()) {
+	const wait = 1700 * time.Millisecond
+	var all sync.WaitGroup
+	goOn := func() bool { return !tasks.drained.Load() && tasks.c.w.ctx.Err() == nil }
+	check := func(err error) {
+		if err != nil {
+			t.Error(fmt.Errorf("acknowledge: %w", err))
+		}
+	}
+	for i := range poppers {
+		p := newPopper(tasks, 101+i)
+		all.Go(func() {
+			defer p.close()
+			for goOn() {
+				for _, m := range p.pop(q, 1, time.Minute, wait) {
+					check(p.ack(m))
+				}
+			}
+		})
+	}
+	for i := range sharers {
+		s := newSharer(tasks, 121+i)
+		all.Go(func() {
+			defer s.close()
+			for goOn() {
+				for _, r := range s.acquire(0, 1, wait) {
+					check(s.accept(r))
+				}
+			}
+		})
+	}
+	return func() {
+		tasks.drained.Store(true)
+		all.Wait()
+	}
+}
