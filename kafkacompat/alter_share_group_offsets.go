@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -16,11 +18,15 @@ import (
 
 func (f *Front) alterShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterShareGroupOffsetsRequest)
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.alterShared(ctx, req) })
+}
+
+func (f *Front) alterShared(ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest) (kafka.Response, error) {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
-	host, err := f.groupToPlace(req.GroupID)
+	host, _, err := f.emptyShareGroup(ctx, req.GroupID) // its offsets create one that is not known
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), sentence(err)
-		return kafka.Now(resp)
+		return resp, ctx.Err()
 	}
 	img := f.node.Image()
 	var offsets []group.Progress
@@ -51,37 +57,55 @@ func (f *Front) alterShareGroupOffsets(r *kafka.Request) kafka.Reply {
 		resp.Topics = append(resp.Topics, out)
 	}
 	answer := host.Commit(&group.Commit{Group: req.GroupID, Generation: -1}, offsets)
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		err, ok := answer.Wait(ctx, nil)
-		if !ok {
-			return nil, ctx.Err()
-		}
-		if err != nil {
-			resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(err), sentence(err), nil
-		}
-		return resp, nil
-	})
+	err, ok := answer.Wait(ctx, nil)
+	if !ok {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(err), sentence(err), nil
+	}
+	return resp, nil
 }
 
-// groupToPlace finds the coordinator of a group whose offsets an operator may change. That one may become a share group.
-func (f *Front) groupToPlace(name string) (*group.Host, error) {
+// A request about a share group's offsets waits for a coordinator that has just begun, because franz-go does not repeat these requests.
+const (
+	loadingWait  = 5 * time.Second
+	loadingCheck = 20 * time.Millisecond
+)
+
+// emptyShareGroup finds the coordinator of a group whose offsets an operator may change. Any group without members may become a share group.
+// Found is nil if there is no such group yet.
+func (f *Front) emptyShareGroup(ctx context.Context, name string) (host *group.Host, found *group.Described, err error) {
 	if name == "" {
-		return nil, group.ErrInvalidGroup
+		return nil, nil, group.ErrInvalidGroup
 	}
-	host, err := f.coordinator(name)
-	if err != nil {
-		return nil, err
+	if host, err = f.coordinator(name); err != nil {
+		return nil, nil, err
 	}
-	d, err := host.Describe(name)
+	d, err := describeLoaded(ctx, host, name)
 	switch n := len(d.Members) + len(d.Consumers); {
 	case errors.Is(err, group.ErrUnknownGroup):
-		return host, nil // this makes it one that has offsets
+		return host, nil, nil
 	case err != nil:
-		return nil, err
 	case len(d.Members) > 0 && !d.Share:
-		return nil, faultf(groupIDNotFound, "Group %s is not a share group.", name)
+		err = faultf(groupIDNotFound, "Group %s is not a share group.", name)
 	case n > 0:
-		return nil, fmt.Errorf("%w: %d", group.ErrNonEmptyGroup, n)
+		err = fmt.Errorf("%w: %d", group.ErrNonEmptyGroup, n)
 	}
-	return host, nil
+	return host, &d, err
+}
+
+func describeLoaded(ctx context.Context, host *group.Host, name string) (group.Described, error) {
+	d, err := host.Describe(name)
+	if !errors.Is(err, group.ErrLoading) {
+		return d, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, loadingWait)
+	defer cancel()
+	for range ticks.Every(ctx, loadingCheck) {
+		if d, err = host.Describe(name); !errors.Is(err, group.ErrLoading) {
+			break
+		}
+	}
+	return d, err
 }

@@ -28,7 +28,7 @@ func (f *Front) consumerGroupDescribe(r *kafka.Request) kafka.Reply {
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	img := &topicSnapshot{img: f.node.Image()}
 	for i, name := range req.Groups {
-		resp.Groups[i] = f.describeConsumerGroup(name, img)
+		resp.Groups[i] = f.describeConsumerGroup(name, consumerKind, img)
 		if req.IncludeAuthorizedOperations && resp.Groups[i].ErrorCode == none {
 			resp.Groups[i].AuthorizedOperations = groupOperations
 		}
@@ -36,7 +36,15 @@ func (f *Front) consumerGroupDescribe(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-func (f *Front) describeConsumerGroup(name string, topics *topicSnapshot) kmsg.ConsumerGroupDescribeResponseGroup {
+// groupKind is a kind of group whose coordinator assigns partitions, as Kafka's errors name it.
+type groupKind string
+
+const (
+	consumerKind groupKind = "consumer"
+	shareKind    groupKind = "share"
+)
+
+func (f *Front) describeConsumerGroup(name string, kind groupKind, topics *topicSnapshot) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.Members = name, []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 	host, err := f.coordinator(name)
@@ -47,8 +55,8 @@ func (f *Front) describeConsumerGroup(name string, topics *topicSnapshot) kmsg.C
 	switch {
 	case errors.Is(err, group.ErrUnknownGroup):
 		err = faultf(groupIDNotFound, "Group %s not found.", name) // Kafka's own words, like the next: its tools show them
-	case err == nil && !d.Consumer:
-		err = faultf(groupIDNotFound, "Group %s is not a consumer group.", name)
+	case err == nil && (kind == consumerKind && !d.Consumer || kind == shareKind && !d.Share):
+		err = faultf(groupIDNotFound, "Group %s is not a %s group.", name, kind)
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), sentence(err)

@@ -28,13 +28,19 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 		f.complaints.about(r.Conn, "a consumer was refused", "group", req.Group, "err", err)
 		return kafka.Now(heardResponse(group.Heard{Err: err}))
 	}
-	answer := host.ConsumerHeartbeat(consumerHeartbeatOf(r, req))
+	return awaitHeard(r, host, consumerHeartbeatOf(req), heardResponse)
+}
+
+// awaitHeard gives the heartbeat of a member of a consumer group or a share group to the coordinator, and responds with its answer.
+func awaitHeard[R kafka.Response](r *kafka.Request, host *group.Host, h *group.ConsumerHeartbeat, respond func(group.Heard) R) kafka.Reply {
+	h.ClientID, h.ClientHost, h.Subscribes = deref(r.ClientID), "/"+r.Conn.RemoteAddr().Addr().String(), h.Topics != nil
+	answer := host.ConsumerHeartbeat(h)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		heard, ok := answer.Wait(ctx, r.Conn.Draining())
 		if !ok {
 			heard = group.Heard{Err: group.ErrUnavailable}
 		}
-		return heardResponse(heard), ctx.Err()
+		return respond(heard), ctx.Err()
 	})
 }
 
@@ -76,12 +82,12 @@ func wrongHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) string {
 	return ""
 }
 
-func consumerHeartbeatOf(r *kafka.Request, req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeat {
+func consumerHeartbeatOf(req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeat {
 	h := &group.ConsumerHeartbeat{
-		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), Epoch: req.MemberEpoch, ClientID: deref(r.ClientID),
-		ClientHost: "/" + r.Conn.RemoteAddr().Addr().String(), Rack: deref(req.RackID), Assignor: deref(req.ServerAssignor),
+		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), Epoch: req.MemberEpoch,
+		Rack: deref(req.RackID), Assignor: deref(req.ServerAssignor),
 		Rebalance: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond, Topics: req.SubscribedTopicNames,
-		Subscribes: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex, Owned: group.Owned{Known: req.Topics != nil},
+		Regex: req.SubscribedTopicRegex, Owned: group.Owned{Known: req.Topics != nil},
 	}
 	for _, t := range req.Topics {
 		for _, n := range t.Partitions {

@@ -13,17 +13,22 @@ import (
 
 func (f *Front) deleteShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DeleteShareGroupOffsetsRequest)
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.deleteShared(ctx, req) })
+}
+
+func (f *Front) deleteShared(ctx context.Context, req *kmsg.DeleteShareGroupOffsetsRequest) (kafka.Response, error) {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
-	host, d, err := f.shareGroup(req.GroupID)
+	host, d, err := f.emptyShareGroup(ctx, req.GroupID)
 	switch {
-	case req.GroupID == "":
-		err = group.ErrInvalidGroup
-	case err == nil && len(d.Members)+len(d.Consumers) > 0:
-		err = group.ErrNonEmptyGroup
+	case err != nil:
+	case d == nil:
+		err = faultf(groupIDNotFound, "Group %s not found.", req.GroupID)
+	case !d.Share && d.ProtocolType != "": // without a type it has only offsets, as AlterShareGroupOffsets leaves a new one
+		err = faultf(groupIDNotFound, "Group %s is not a share group.", req.GroupID)
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), sentence(err)
-		return kafka.Now(resp)
+		return resp, ctx.Err()
 	}
 	img := f.node.Image()
 	var deletes []group.OffsetDelete
@@ -47,14 +52,12 @@ func (f *Front) deleteShareGroupOffsets(r *kafka.Request) kafka.Reply {
 		resp.Topics = append(resp.Topics, out)
 	}
 	answer := host.DeleteOffsets(req.GroupID, deletes)
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		deleted, ok := answer.Wait(ctx, nil)
-		if !ok {
-			return nil, ctx.Err()
-		}
-		if deleted.Err != nil {
-			resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(deleted.Err), sentence(deleted.Err), nil
-		}
-		return resp, nil
-	})
+	deleted, ok := answer.Wait(ctx, nil)
+	if !ok {
+		return nil, ctx.Err()
+	}
+	if deleted.Err != nil {
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(deleted.Err), sentence(deleted.Err), nil
+	}
+	return resp, nil
 }

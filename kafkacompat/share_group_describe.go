@@ -1,12 +1,9 @@
 package kafkacompat
 
 import (
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/protocol/kafka"
-	"github.com/duolog/duolog/rocketcore/group"
 )
 
 // ShareGroupDescribe, v1 (KIP-932): share groups with their members, and the partitions of which these get records.
@@ -27,45 +24,19 @@ func (f *Front) shareGroupDescribe(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
+// describeShareGroup keeps of a consumer group's description what a share group has, too.
 func (f *Front) describeShareGroup(name string, topics *topicSnapshot) kmsg.ShareGroupDescribeResponseGroup {
-	out := kmsg.NewShareGroupDescribeResponseGroup()
-	out.GroupID, out.Members = name, []kmsg.ShareGroupDescribeResponseGroupMember{}
-	_, d, err := f.shareGroup(name)
-	if err != nil {
-		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), sentence(err)
-		return out
-	}
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = d.State.String(), d.Generation, d.Assigned, d.Protocol
+	d, out := f.describeConsumerGroup(name, shareKind, topics), kmsg.NewShareGroupDescribeResponseGroup()
+	out.GroupID, out.ErrorCode, out.ErrorMessage = name, d.ErrorCode, d.ErrorMessage
+	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName
+	out.Members = make([]kmsg.ShareGroupDescribeResponseGroupMember, len(d.Members))
 	for i := range d.Members {
-		from, m := &d.Members[i], kmsg.NewShareGroupDescribeResponseGroupMember()
-		m.MemberID, m.RackID, m.MemberEpoch = from.ID, orNull(from.Rack), from.Epoch
-		m.ClientID, m.ClientHost, m.SubscribedTopicNames = from.ClientID, from.ClientHost, from.Topics
-		for _, t := range assignmentOf(from.Has, topics).TopicPartitions {
-			m.Assignment.TopicPartitions = append(m.Assignment.TopicPartitions,
-				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition{TopicID: t.TopicID, Topic: t.Topic, Partitions: t.Partitions})
+		from, m := &d.Members[i], &out.Members[i]
+		m.MemberID, m.RackID, m.MemberEpoch = from.MemberID, from.RackID, from.MemberEpoch
+		m.ClientID, m.ClientHost, m.SubscribedTopicNames = from.ClientID, from.ClientHost, from.SubscribedTopics
+		for _, t := range from.Assignment.TopicPartitions {
+			m.Assignment.TopicPartitions = append(m.Assignment.TopicPartitions, kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition(t))
 		}
-		out.Members = append(out.Members, m)
-	}
-	for _, n := range d.Consumers {
-		m := kmsg.NewShareGroupDescribeResponseGroupMember()
-		m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopicNames = n.ID, n.ID, "/"+n.Host, n.Topics
-		out.Members = append(out.Members, m)
 	}
 	return out
-}
-
-// shareGroup finds a share group, or says in Kafka's own words that there is none: its tools show them.
-func (f *Front) shareGroup(name string) (*group.Host, group.Described, error) {
-	host, err := f.coordinator(name)
-	var d group.Described
-	if err == nil {
-		d, err = host.Describe(name)
-	}
-	switch {
-	case errors.Is(err, group.ErrUnknownGroup):
-		err = faultf(groupIDNotFound, "Group %s not found.", name)
-	case err == nil && !d.Share:
-		err = faultf(groupIDNotFound, "Group %s is not a share group.", name)
-	}
-	return host, d, err
 }

@@ -1,8 +1,6 @@
 package kafkacompat
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/protocol/kafka"
@@ -21,18 +19,10 @@ func (f *Front) shareGroupHeartbeat(r *kafka.Request) kafka.Reply {
 		f.complaints.about(r.Conn, "a member of a share group was refused", "group", req.GroupID, "err", err)
 		return kafka.Now(sharingResponse(group.Heard{Err: err}))
 	}
-	answer := host.ConsumerHeartbeat(&group.ConsumerHeartbeat{
-		Share: true, Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, ClientID: deref(r.ClientID),
-		ClientHost: "/" + r.Conn.RemoteAddr().Addr().String(), Rack: deref(req.RackID), Topics: req.SubscribedTopicNames,
-		Subscribes: req.SubscribedTopicNames != nil, Owned: group.Owned{Known: true},
-	})
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		heard, ok := answer.Wait(ctx, r.Conn.Draining())
-		if !ok {
-			heard = group.Heard{Err: group.ErrUnavailable}
-		}
-		return sharingResponse(heard), ctx.Err()
-	})
+	return awaitHeard(r, host, &group.ConsumerHeartbeat{
+		Share: true, Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: deref(req.RackID), Topics: req.SubscribedTopicNames,
+		Owned: group.Owned{Known: true},
+	}, sharingResponse)
 }
 
 // noSharesYet is why share groups are refused while nodes of older versions run.
@@ -60,23 +50,16 @@ func (f *Front) shareCoordinator(req *kmsg.ShareGroupHeartbeatRequest) (*group.H
 	return nil, faultf(invalidRequest, "%s", wrong)
 }
 
+// sharingResponse is the response to a member of a consumer group, in the type that share groups have for it.
 func sharingResponse(h group.Heard) *kmsg.ShareGroupHeartbeatResponse {
-	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
-	if h.Err != nil {
-		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(h.Err), sentence(h.Err)
-		return resp
-	}
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &h.Member, h.Epoch, int32(h.Interval.Milliseconds())
-	if !h.Assigned {
-		return resp
-	}
-	resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{TopicPartitions: []kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{}}
-	for i, q := range h.Queues {
-		if i == 0 || q.Topic != h.Queues[i-1].Topic {
-			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions, kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: q.Topic})
+	from, resp := heardResponse(h), kmsg.NewPtrShareGroupHeartbeatResponse()
+	resp.ErrorCode, resp.ErrorMessage = from.ErrorCode, from.ErrorMessage
+	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = from.MemberID, from.MemberEpoch, from.HeartbeatIntervalMillis
+	if from.Assignment != nil {
+		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
+		for _, t := range from.Assignment.Topics {
+			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions, kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition(t))
 		}
-		last := &resp.Assignment.TopicPartitions[len(resp.Assignment.TopicPartitions)-1]
-		last.Partitions = append(last.Partitions, q.Number)
 	}
 	return resp
 }
