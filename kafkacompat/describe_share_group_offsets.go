@@ -14,8 +14,8 @@ import (
 
 // DescribeShareGroupOffsets, v0-v1 (KIP-932): how far share groups have come.
 //
-// v1 lag (KIP-1226): the records that the group has yet to settle. The start offset is that of the first of them. A partition of which the group has committed
-// nothing has the offset -1, which is no error.
+// v1 lag (KIP-1226). The start offset is that of the first record that is not settled. The lag counts all records from there, as RocketMQ's tools and
+// the metrics do. A partition of which the group has committed nothing has the offset -1, which is no error.
 
 func (f *Front) describeShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeShareGroupOffsetsRequest)
@@ -84,8 +84,7 @@ func (f *Front) sharedTopic(
 	return out
 }
 
-// sharedOffset tells of a partition. What the group was lent there and has settled behind the first open record is known where this node has a replica of
-// the partition.
+// sharedOffset tells of a partition. The lag is known where this node has a replica of it.
 func (f *Front) sharedOffset(img *image.Image, group string, had *group.Progress) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
 	p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 	p.Partition, p.StartOffset, p.Lag = had.Queue.Number, int64(had.Offset), -1
@@ -105,10 +104,10 @@ func (f *Front) sharedOffset(img *image.Image, group string, had *group.Progress
 	if err != nil {
 		return p
 	}
+	if lent, ok := store.LentQueue(group, had.Queue); ok && had.Metadata == rocketcore.LentMetadata {
+		p.StartOffset = max(p.StartOffset, int64(lent.Settled)) // the committed offset follows within a second
+	}
 	p.StartOffset = max(p.StartOffset, int64(b.Start))
 	p.Lag = max(int64(b.End)-p.StartOffset, 0)
-	if lent, ok := store.LentQueue(group, had.Queue); ok && had.Metadata == rocketcore.LentMetadata {
-		p.StartOffset, p.Lag = int64(lent.Settled), int64(b.End-lent.Next)+int64(lent.Out)
-	}
 	return p
 }

@@ -180,6 +180,7 @@ var errorCodes = []struct {
 	{fetchsession.ErrTopicIDs, fetchSessionTopicIDError},
 	{sharesession.ErrNotFound, shareSessionNotFound},
 	{sharesession.ErrEpoch, invalidShareSessionEpoch},
+	{sharesession.ErrTooLarge, invalidRequest},
 	{sharesession.ErrAcknowledges, invalidRequest},
 	{sharesession.ErrFull, shareSessionLimitReached},
 

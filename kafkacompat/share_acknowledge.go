@@ -100,8 +100,8 @@ func (f *Front) checkSharing(group, member *string) error {
 	switch {
 	case !f.servesShares(f.node.Image()):
 		return faultf(unsupportedVersion, noSharesYet)
-	case group == nil:
-		return faultf(invalidRequest, "the request names no group")
+	case group == nil || *group == "" || len(*group) > math.MaxInt16:
+		return faultf(invalidRequest, "the group's id must have 1 to %d bytes", math.MaxInt16)
 	case member == nil || *member == "" || len(*member) > maxMemberID:
 		return faultf(invalidRequest, "the member's id must have 1 to %d bytes", maxMemberID)
 	}
@@ -166,6 +166,7 @@ func checkAcknowledgements(batches []kmsg.ShareAcknowledgeRequestTopicPartitionA
 
 func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *acknowledged, rules *shareRules) error {
 	var items []rocketcore.Settlement
+	var spent []rocketcore.SpentRecord
 	lent, _ := a.place.store.LentQueue(key.Group, a.place.queue)
 	holder := shareHolder(key.Member)
 	for i := range a.batches {
@@ -192,6 +193,9 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 			}
 			do.Offset, do.Holder = open.Offset, holder
 			items = append(items, do)
+			if rejected := do.Do == rocketcore.Reject; rejected || do.Do == rocketcore.Release && open.Times >= rules.deliveries {
+				spent = append(spent, rocketcore.SpentRecord{Offset: open.Offset, Times: open.Times, Rejected: rejected})
+			}
 		}
 		if err := onlyGaps(b, next, last+1); err != nil {
 			return err
@@ -201,10 +205,13 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 		return nil
 	}
 	errs, _, err := a.place.store.Settle(ctx, key.Group, a.place.queue, items)
-	f.options().Lending.CommitLent(key.Group, a.place.queue)
 	for i := 0; i < len(errs) && err == nil; i++ {
 		err = errs[i]
 	}
+	if err == nil { // now, since there may be no further fetch
+		f.options().Lending.MoveSpent(ctx, key.Group, a.place.queue, spent)
+	}
+	f.options().Lending.CommitLent(key.Group, a.place.queue)
 	return err
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -24,13 +23,11 @@ func (x *sharing) acquire(ctx context.Context, draining <-chan struct{}) {
 	}
 	end := time.NewTimer(time.Until(x.until))
 	defer end.Stop()
-	changed, watches := notify.NewSignal(), make([]rocketcore.LeaseWatch, len(x.parts))
 	for over := false; !over && x.records == 0 && !x.failed(); {
 		moved := x.front.node.Changed(x.front.node.Image().Version())
-		due := x.watch(watches, changed)
+		waiter := x.watch()
 		select {
-		case <-changed:
-		case <-due:
+		case <-waiter.Ready():
 		case <-moved:
 		case <-end.C:
 			over = true
@@ -39,13 +36,7 @@ func (x *sharing) acquire(ctx context.Context, draining <-chan struct{}) {
 		case <-ctx.Done():
 			over = true
 		}
-		for i := range watches {
-			watches[i].Stop()
-		}
-		select {
-		case <-changed: // of a watch that was stopped since
-		default:
-		}
+		waiter.Stop()
 		if ctx.Err() != nil || x.try(ctx) != nil {
 			return
 		}
@@ -67,37 +58,21 @@ func (x *sharing) failed() bool {
 	return missing == len(x.parts)
 }
 
-// sharePause is the time between two tries that should have found something and did not: others were faster.
-const sharePause = 50 * time.Millisecond
-
-// watch has changed notified of what may be lent. The channel tells when records come back by themselves; nil: none do.
-func (x *sharing) watch(watches []rocketcore.LeaseWatch, changed notify.Signal) <-chan time.Time {
-	var wait time.Duration
+func (x *sharing) watch() *rocketcore.LeaseWaiter {
+	waiter := rocketcore.NewLeaseWaiter()
 	for i := range x.parts {
-		p := &x.parts[i]
-		if p.err != nil {
-			continue
-		}
-		due := p.place.store.WatchLeases(&watches[i], changed, &rocketcore.Acquisition{
-			Group: x.key.Group, Queue: p.queue, Begin: p.begin, Limit: x.rules.locks, Uncommitted: x.rules.uncommitted,
-		})
-		if due > 0 {
-			left := max(time.Duration(due-p.place.store.Now())*time.Millisecond, sharePause)
-			if wait == 0 || left < wait {
-				wait = left
-			}
+		if p := &x.parts[i]; p.err == nil {
+			waiter.Watch(p.place.store, new(x.acquisition(p)))
 		}
 	}
-	if wait == 0 {
-		return nil
-	}
-	return time.After(wait)
+	return waiter
 }
 
 // lending is what is about to be lent of a partition.
 type lending struct {
 	part      *shared
 	acquiring *rocketcore.Acquiring
+	spent     []rocketcore.SpentRecord
 }
 
 // try looks through the partitions once. An error says that there is no sense in going on.
@@ -109,6 +84,7 @@ func (x *sharing) try(ctx context.Context) error {
 	defer x.unreserve()
 	x.records, x.bytes = 0, 0
 	var under []lending
+	holding := false
 	for i := range x.parts {
 		p := &x.parts[i]
 		if p.batches, p.lent, p.last = nil, nil, -1; p.err != nil {
@@ -118,11 +94,11 @@ func (x *sharing) try(ctx context.Context) error {
 			break
 		}
 		a := x.acquisition(p)
-		a.Try = len(under) > 0 // nobody waits for one partition while he holds up others at another
+		a.Try = holding // to wait for one partition while holding another could deadlock
 		acquiring, err := p.place.store.Acquire(ctx, &a)
 		switch {
 		case err == nil:
-			under = append(under, lending{p, acquiring})
+			under, holding = append(under, lending{part: p, acquiring: acquiring}), holding || acquiring.Proposed()
 		case !errors.Is(err, rocketcore.ErrBusy) && !errors.Is(err, rocketcore.ErrOffsetOutOfRange) && ctx.Err() == nil:
 			p.err = err
 		}
@@ -131,6 +107,13 @@ func (x *sharing) try(ctx context.Context) error {
 	for i := range under {
 		x.finish(ctx, &under[i])
 	}
+	lender := x.front.options().Lending
+	for _, l := range under { // others may acquire by now
+		lender.MoveSpent(ctx, x.key.Group, l.part.queue, l.spent)
+		if l.acquiring.Proposed() || len(l.spent) > 0 {
+			lender.CommitLent(x.key.Group, l.part.queue)
+		}
+	}
 	return ctx.Err()
 }
 
@@ -138,6 +121,7 @@ func (x *sharing) try(ctx context.Context) error {
 func (x *sharing) reserve(ctx context.Context) {
 	ctx, cancel := context.WithDeadline(ctx, x.until)
 	defer cancel()
+	x.front.fetchMemory.give(x.reserved) // of a try whose records went to others
 	x.reserved = x.front.fetchMemory.await(ctx, int64(x.maxBytes))
 }
 
@@ -186,7 +170,7 @@ func (x *sharing) acquisition(p *shared) rocketcore.Acquisition {
 	before := x.records
 	a := rocketcore.Acquisition{
 		Group: x.key.Group, Queue: p.queue, Begin: p.begin, Holder: shareHolder(x.key.Member), For: x.rules.lock, Records: x.maxRecords - x.records, Whole: !x.exact,
-		Times: x.rules.deliveries, Limit: x.rules.locks, Uncommitted: x.rules.uncommitted, Batches: true,
+		Times: x.rules.deliveries, Limit: x.rules.locks, Uncommitted: x.rules.uncommitted, Batches: true, Member: x.key.Member,
 	}
 	only := false
 	a.Take = func(found *rocketcore.Found, _ *message.Record, _ *message.Attributes, _ message.Offset, times int) rocketcore.Choice {
@@ -220,7 +204,7 @@ func (p *shared) add(found *rocketcore.Found) {
 
 // finish learns which records of a partition the member has got.
 func (x *sharing) finish(ctx context.Context, l *lending) {
-	p, lender := l.part, x.front.options().Lending
+	p := l.part
 	got, err := l.acquiring.Wait(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
@@ -240,8 +224,5 @@ func (x *sharing) finish(ctx context.Context, l *lending) {
 	if len(got.Records) > 0 {
 		p.place.store.Delivered(p.queue, x.key.Group, len(got.Records), len(p.batches))
 	}
-	lender.MoveSpent(ctx, x.key.Group, p.queue, got.Spent)
-	if l.acquiring.Proposed() || len(got.Spent) > 0 {
-		lender.CommitLent(x.key.Group, p.queue)
-	}
+	l.spent = got.Spent
 }

@@ -25,9 +25,13 @@ func listLent(r *request) *remoting.Command {
 		if !ok || lent.Out == 0 {
 			continue
 		}
+		var holders []remoting.LentHolder
+		for _, h := range store.LeaseHolders(lent.Group, lent.Queue) {
+			holders = append(holders, remoting.LentHolder{Member: h.Member, Out: h.Records, First: int64(h.First), Since: h.Since, Times: h.Times})
+		}
 		list.Queues = append(list.Queues, remoting.LentQueue{
 			Group: lent.Group, Topic: t.Name, Partition: lent.Queue.Number, Out: lent.Out, Waiting: lent.Waiting, First: int64(lent.Settled), Since: lent.Since,
-			Times: lent.Times,
+			Times: lent.Times, Holders: holders,
 		})
 	}
 	return r.body(json.Marshal(&list))

@@ -29,7 +29,8 @@ func updateOffset(r *request) remoting.Answer {
 	q := r.queue(fields)
 	err := fields.Err()
 	if err == nil {
-		err = r.front.CommitOffset(q, group, offset, r.IsOneWay())
+		_, member := r.front.clients.memberSession(r.session(), group)
+		err = r.front.CommitOffset(q, group, offset, r.IsOneWay() || member)
 	}
 	if err != nil || r.IsOneWay() {
 		return remoting.Reply(r.done(err))
@@ -78,7 +79,7 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 
 // CommitOffset commits a group's offset in a queue. It may be lower than the one before: that is how clients reset it. It is stored
 // within a second, together with others, or at once by FlushOffsets. It does not wait, so that the commits of one client are taken in the order in
-// which they came. Routinely says that it is one of those that members make every few seconds: while others of the group pop, it lowers nothing.
+// which they came. Routinely says that a member makes it, and no operator: while others of the group pop, it lowers nothing.
 func (f *Front) CommitOffset(q QueueRef, group string, offset int64, routinely bool) error {
 	if offset < 0 {
 		return refuse(remoting.InvalidParameter, "offset %d is negative", offset)

@@ -96,20 +96,28 @@ func (r *request) popped(popped *Popped, p *Pop) *remoting.Command {
 	if popped.Code != remoting.Success {
 		return answer
 	}
-	offsets, order := map[int32][]int64{}, []int32(nil)
+	type source struct {
+		retry string
+		queue int32
+	}
+	offsets, order := map[source][]int64{}, []source(nil)
 	for _, m := range popped.Messages {
 		if !m.Got {
 			continue
 		}
-		if offsets[m.QueueID] == nil {
-			order = append(order, m.QueueID)
+		from := source{remoting.PopNormal, m.QueueID}
+		if m.Retry {
+			from.retry = remoting.PopRetryV1
 		}
-		offsets[m.QueueID] = append(offsets[m.QueueID], m.Offset)
+		if offsets[from] == nil {
+			order = append(order, from)
+		}
+		offsets[from] = append(offsets[from], m.Offset)
 	}
 	starts, lists := "", ""
-	for _, queue := range order {
-		starts = remoting.AppendStartOffset(starts, queue, offsets[queue][0])
-		lists = remoting.AppendMessageOffsets(lists, queue, offsets[queue])
+	for _, from := range order {
+		starts = remoting.AppendStartOffset(starts, from.retry, from.queue, offsets[from][0])
+		lists = remoting.AppendMessageOffsets(lists, from.retry, from.queue, offsets[from])
 	}
 	return answer.Field("startOffsetInfo", starts).Field("msgOffsetInfo", lists)
 }
@@ -156,6 +164,7 @@ type PoppedMessage struct {
 	QueueID int32
 	Offset  int64
 	Got     bool // by the consumer: nobody else has it
+	Retry   bool // it is of the retry topic
 	size    int
 }
 
@@ -232,12 +241,23 @@ func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 			queues = append(queues, another)
 		}
 	}
+	if retries, ok := f.retryQueue(img, first); ok {
+		queues = append(queues, retries)
+	}
 	settings := groupSettings(img, p.Group, first.shard.Name)
 	popper := &popper{Pop: p, front: f, queues: queues, asked: rocketcore.Acquisition{
-		Group: p.Group, For: p.Invisible, Ordered: p.Ordered, Attempt: attemptNumber(p.Attempt), Limit: f.options().MaxPopped,
+		Group: p.Group, Member: f.memberName(p.Session, p.Group), For: p.Invisible, Ordered: p.Ordered, Attempt: attemptNumber(p.Attempt), Limit: f.options().MaxPopped,
 		Times: max(int(settings.RetryMax), 0) + 1, Drop: settings.RetryQueues <= 0, Want: first.filter.WantsHash,
 	}}
 	return popper, nil
+}
+
+// memberName is a consumer's client id or, before its first heartbeat, its address.
+func (f *Front) memberName(s Session, group string) string {
+	if m, ok := f.clients.memberSession(s, group); ok {
+		return m.id
+	}
+	return s.Remote().String()
 }
 
 // attemptNumber is a hash of an attempt's name.
@@ -252,10 +272,10 @@ func attemptNumber(name string) uint64 {
 
 // popping is what is about to be lent of one queue.
 type popping struct {
-	queue     *puller
-	acquiring *rocketcore.Acquiring
-	first     int // of its messages among those of the popper
-	spent     []rocketcore.SpentRecord
+	queue      *puller
+	acquiring  *rocketcore.Acquiring
+	first, end int // of its messages among those of the popper
+	spent      []rocketcore.SpentRecord
 }
 
 // try looks through the queues once. The shard is asked about several of them at a time.
@@ -267,7 +287,7 @@ func (p *popper) try(ctx context.Context) error {
 	p.handle = p.front.pops.handle(p.front.now().UnixMilli(), p.Ordered)
 	p.tried, p.bytes, p.left = len(p.messages), 0, 0
 	var under []popping
-	offset := rand.IntN(len(p.queues))
+	offset, holding := rand.IntN(len(p.queues)), false
 	for i := range p.queues {
 		if len(p.messages)-p.tried >= p.queues[0].limit {
 			break
@@ -276,9 +296,10 @@ func (p *popper) try(ctx context.Context) error {
 		q := &p.queues[n]
 		at := popping{queue: q, first: len(p.messages)}
 		asked := p.acquisition(q, p.begin[n])
-		asked.Try = len(under) > 0 // nobody waits for one queue while he holds up others at another
+		asked.Try = holding // to wait for one queue while holding another could deadlock
 		at.acquiring, err = q.store.Acquire(ctx, &asked)
 		if err == nil {
+			at.end, holding = len(p.messages), holding || at.acquiring.Proposed()
 			under = append(under, at)
 		} else if !errors.Is(err, rocketcore.ErrBusy) {
 			break
@@ -315,6 +336,9 @@ func (p *popper) acquisition(q *puller, begin message.Offset) rocketcore.Acquisi
 			return rocketcore.Full
 		}
 		shown := q.show(found, r, attributes, at)
+		if q.retry && !p.markRetry(q, shown) {
+			return rocketcore.PassOver
+		}
 		shown.ReconsumeTimes += int32(times)
 		if !q.matches(shown) {
 			return rocketcore.PassOver
@@ -327,7 +351,7 @@ func (p *popper) acquisition(q *puller, begin message.Offset) rocketcore.Acquisi
 			return rocketcore.Full
 		}
 		p.bytes += len(r.Value)
-		p.messages = append(p.messages, PoppedMessage{QueueID: q.QueueID, Offset: int64(at), size: len(r.Value)})
+		p.messages = append(p.messages, PoppedMessage{QueueID: q.QueueID, Offset: int64(at), Retry: q.retry, size: len(r.Value)})
 		return rocketcore.Take
 	}
 	return a
@@ -344,7 +368,7 @@ func (p *popper) finish(ctx context.Context, at *popping) error {
 	for _, r := range acquired.Records {
 		got[int64(r.Offset)] = true
 	}
-	for i := at.first; i < len(p.messages) && p.messages[i].QueueID == q.QueueID; i++ {
+	for i := at.first; i < at.end; i++ {
 		if m := &p.messages[i]; got[m.Offset] {
 			m.Got = true
 			bytes += m.size
@@ -391,60 +415,15 @@ func (p *pops) handle(now int64, ordered bool) remoting.PopHandle {
 	return remoting.PopHandle{PopTime: ms, ReviveQueue: number}
 }
 
+// maxPopHolder is above all that holderOf returns. Holders of share groups lie above it.
+const maxPopHolder = 1 << (48 + 10)
+
 // holderOf is who settles what a pop has brought; 0: the handle is none of ours.
 func holderOf(h *remoting.PopHandle) uint64 {
 	if h.PopTime <= 0 || h.PopTime >= 1<<48 || h.ReviveQueue < 0 || h.ReviveQueue > remoting.OrderedPop {
 		return 0
 	}
 	return uint64(h.PopTime)<<10 | uint64(h.ReviveQueue)
-}
-
-// moveSpent stores messages that were delivered as often as may be as the group's dead letters. What can't be stored now is tried again when
-// somebody pops.
-func (f *Front) moveSpent(ctx context.Context, q *puller, spent []rocketcore.SpentRecord) {
-	img := f.cluster.Image()
-	for _, s := range spent {
-		if named, ok := f.deadLetterTopicOf(img, q.Group); ok {
-			f.complain(ctx, q, &s, f.moveToNamed(ctx, img, named, q, &s))
-			continue
-		}
-		c := &failure{
-			group: q.Group, via: q.Via, shard: q.shard, settings: groupSettings(img, q.Group, q.shard.Name), level: -1, limit: -1,
-		}
-		err := f.readFailed(img, c, &SendBack{Position: int64(s.Position), Topic: q.Topic})
-		if err == nil {
-			c.message.ReconsumeTimes += int32(s.Times) - 1
-			err = f.moveLent(ctx, q, s.Offset, c)
-		}
-		f.complain(ctx, q, &s, err)
-	}
-}
-
-// complain tells of a message that could not be stored as a dead letter.
-func (f *Front) complain(ctx context.Context, q *puller, s *rocketcore.SpentRecord, err error) {
-	if err != nil && !errors.Is(err, rocketcore.ErrNotLent) && ctx.Err() == nil {
-		f.log.Warn("a message that a group fails to consume could not be stored as a dead letter; it is tried again", "group", q.Group, "topic", q.Topic,
-			"queue", q.QueueID, "offset", s.Offset, "reason", err)
-	}
-}
-
-func (f *Front) moveLent(ctx context.Context, q *puller, at message.Offset, c *failure) error {
-	topic, err := f.failureTopic(ctx, c)
-	if err != nil {
-		return err
-	}
-	to, queueID, err := f.failureQueue(topic, c)
-	if err != nil {
-		return err
-	}
-	a, err := f.failureAppend(topic, c, to, queueID)
-	if err != nil {
-		return err
-	}
-	if _, err = to.store.MoveLent(ctx, q.Group, q.queue, at, &a); err == nil {
-		f.countFailure(c, false)
-	}
-	return err
 }
 
 // popsOn says whether a group's consumers get a topic's messages by POP, and how they share queues.

@@ -178,7 +178,7 @@ func (f *Front) committedOffsets(ctx context.Context, group string) (map[message
 func (f *Front) placeQueue(ctx context.Context, at *place, group string, c *queueOffset) error {
 	lent, ok := at.store.LentQueue(group, at.queue)
 	switch to := message.Offset(c.Offset); {
-	case !ok || to == lent.Settled:
+	case !ok || to == lent.Settled && (c.Lent || lent.Out == 0):
 		return nil
 	case !c.Lent:
 		return at.store.PlaceLeases(ctx, group, at.queue, rocketcore.Restart, to)
@@ -200,7 +200,7 @@ func (f *Front) popBegin(at *place, p *popper) (int64, error) {
 		return 0, err
 	}
 	young := groupSettings(f.cluster.Image(), p.Group, at.shard.Name).FromMin && b.Start == 0 && b.Bytes <= f.options().YoungQueueBytes
-	if !p.FromEnd || young {
+	if !p.FromEnd || young || image.GroupTopic(at.topic.Name) {
 		return int64(b.Start), nil
 	}
 	return int64(max(b.Stable-1, b.Start)), nil

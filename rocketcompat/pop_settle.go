@@ -67,7 +67,7 @@ func ackMessages(ctx context.Context, r *request) *remoting.Command {
 			continue
 		}
 		ref := popRef{QueueRef: QueueRef{Via: r.via(), Topic: e.Topic, Broker: batch.Broker, QueueID: e.QueueID}, group: e.Group,
-			handle: remoting.PopHandle{PopTime: e.PopTime, ReviveQueue: e.ReviveQueue}}
+			handle: remoting.PopHandle{PopTime: e.PopTime, ReviveQueue: e.ReviveQueue, Retry: e.Retry}}
 		if err := r.front.settle(ctx, &ref, items...); err != nil && !isNoMessage(err) {
 			return r.failure(err)
 		}
@@ -107,7 +107,7 @@ func (f *Front) settle(ctx context.Context, ref *popRef, items ...rocketcore.Set
 	if err := checkGroup(ref.group); err != nil {
 		return err
 	}
-	at, err := f.find(f.cluster.Image(), ref.Via, ref.Topic, ref.Broker, ref.QueueID)
+	at, err := f.find(f.cluster.Image(), ref.Via, settledTopic(ref.group, ref.Topic, ref.handle.Retry), ref.Broker, ref.QueueID)
 	if err != nil {
 		return err
 	}

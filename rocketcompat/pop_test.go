@@ -17,7 +17,7 @@ func popRequest(group, topic string, changes ...remoting.Field) *remoting.Comman
 	r := remoting.NewRequest(remoting.PopMessage)
 	r.Fields = append(remoting.Fields{
 		{Name: "consumerGroup", Value: group}, {Name: "topic", Value: topic}, {Name: "queueId", Value: "-1"}, {Name: "maxMsgNums", Value: "32"},
-		{Name: "invisibleTime", Value: "60000"}, {Name: "pollTime", Value: "0"}, {Name: "bornTime", Value: "0"}, {Name: "initMode", Value: "0"},
+		{Name: "invisibleTime", Value: "3600000"}, {Name: "pollTime", Value: "0"}, {Name: "bornTime", Value: "0"}, {Name: "initMode", Value: "0"},
 		{Name: "expType", Value: "TAG"}, {Name: "exp", Value: "*"}, {Name: "order", Value: "false"}, {Name: "bname", Value: "broker-a"},
 	}, changes...) // the last of a name counts
 	return r
@@ -433,5 +433,57 @@ func TestAverageShares(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestPopAfterCommitInWindow: an operator's commit has everything from there delivered again, even if it is where the group stands. A member's commit
+// repeats nothing that is acknowledged.
+func TestPopAfterCommitInWindow(t *testing.T) {
+	n := openNode(t, vfs.NewMemory(), nil)
+	n.topic("T", 1)
+	c := dial(t, n.broker(), remoting.EncodingJSON)
+	for i := range 4 {
+		wantCode(t, c.call(sendV2("T", 0, fmt.Sprint(i), "")), remoting.Success)
+	}
+	beat := remoting.NewRequest(remoting.HeartBeat)
+	beat.Body = []byte(`{"clientID":"c","consumerDataSet":[{"groupName":"member","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING"}]}`)
+	wantCode(t, c.call(beat), remoting.Success)
+	for group, tt := range map[string]struct {
+		commit *remoting.Command
+		want   string
+	}{
+		"operator": {remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("group", "operator").Field("timestamp", "0").Field("offset", "0"), "0/0 1/0 2/0 3/0"},
+		"member":   {remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "member").Field("commitOffset", "1"), "1/1 3/1"},
+	} {
+		list := popAll(t, c, popRequest(group, "T", with("invisibleTime", "0")))
+		wantCode(t, c.call(settleRequest(remoting.AckMessage, group, "T", &list[2])), remoting.Success)
+		wantCode(t, c.call(tt.commit.Field("topic", "T").Field("queueId", "0")), remoting.Success)
+		if got := bodies(popAll(t, c, popRequest(group, "T"))); got != tt.want {
+			t.Errorf("after the commit of the %s comes %s, want %s", group, got, tt.want)
+		}
+	}
+}
+
+// TestPopRetryTopic: a dead letter that is sent again reaches a group that pops, and is acknowledged under each name of the retry topic.
+func TestPopRetryTopic(t *testing.T) {
+	n := openNode(t, vfs.NewMemory(), nil)
+	n.topic("T", 1)
+	c := dial(t, n.broker(), remoting.EncodingJSON)
+	popAll(t, c, popRequest("g", "T"))
+	for i, named := range []string{"%RETRY%g_T", "%RETRY%g+T", "T"} {
+		wantCode(t, c.call(sendV2("%RETRY%g", 0, named, "RETRY_TOPIC\x01T\x02")), remoting.Success)
+		list := popAll(t, c, popRequest("g", "T"))
+		if bodies(list) != named+"/0" || list[0].Topic != "T" {
+			t.Fatalf("the group gets %+v", list)
+		}
+		list[0].handle = property(list[0].Properties, remoting.PropertyPopHandle)
+		wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", named, &list[0])), remoting.Success)
+		if at := committed(t, c, "g", "%RETRY%g_T", 0); at != int64(i+1) {
+			t.Errorf("acknowledged as of %s, the group has committed %d", named, at)
+		}
+	}
+	wantCode(t, c.call(sendV2("%RETRY%g_T", 0, "failed in group g_T", "").Field("j", "1")), remoting.Success)
+	if list := popAll(t, c, popRequest("g", "T")); list != nil {
+		t.Errorf("the group gets %s", bodies(list))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -16,12 +15,8 @@ type pollKey struct {
 	queue        int32
 }
 
-const (
-	// maxPolls bounds the requests that wait for the same (popPollingSize).
-	maxPolls = 1024
-	// popPause is the time between two tries of a pop that should have found something and did not: others were faster.
-	popPause = 50 * time.Millisecond
-)
+// maxPolls bounds the requests that wait for the same (popPollingSize).
+const maxPolls = 1024
 
 // enter counts a request that is going to wait; false if there are too many.
 func (p *pops) enter(k pollKey) bool {
@@ -54,13 +49,11 @@ func (f *Front) waitToPop(ctx context.Context, p *popper, try func() (found bool
 	defer f.pops.leave(k)
 	end := time.NewTimer(min(p.Suspend, f.options().MaxSuspend))
 	defer end.Stop()
-	changed, watches := notify.NewSignal(), make([]rocketcore.LeaseWatch, len(p.queues))
 	for over := false; !over; {
 		reset := f.resets.changed.Next()
-		due := p.watch(watches, changed)
+		waiter := p.watch()
 		select {
-		case <-changed:
-		case <-due:
+		case <-waiter.Ready():
 		case <-reset:
 		case <-end.C:
 			over = true
@@ -69,15 +62,9 @@ func (f *Front) waitToPop(ctx context.Context, p *popper, try func() (found bool
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
-		for i := range watches {
-			watches[i].Stop()
-		}
+		waiter.Stop()
 		if err != nil {
 			return false, err
-		}
-		select {
-		case <-changed: // of a watch that was stopped since
-		default:
 		}
 		if found, err := try(); found || err != nil {
 			return false, err
@@ -86,24 +73,13 @@ func (f *Front) waitToPop(ctx context.Context, p *popper, try func() (found bool
 	return false, nil
 }
 
-// watch has changed notified of what may be popped. The channel tells when messages come back by themselves; nil: none do.
-func (p *popper) watch(watches []rocketcore.LeaseWatch, changed notify.Signal) <-chan time.Time {
-	var wait time.Duration
+func (p *popper) watch() *rocketcore.LeaseWaiter {
+	waiter, a := rocketcore.NewLeaseWaiter(), p.asked
 	for i := range p.queues {
-		q := &p.queues[i]
-		a := p.asked
-		a.Queue, a.Begin = q.queue, p.begin[i]
-		if due := q.store.WatchLeases(&watches[i], changed, &a); due > 0 {
-			left := max(time.Duration(due-q.store.Now())*time.Millisecond, popPause)
-			if wait == 0 || left < wait {
-				wait = left
-			}
-		}
+		a.Queue, a.Begin = p.queues[i].queue, p.begin[i]
+		waiter.Watch(p.queues[i].store, &a)
 	}
-	if wait == 0 {
-		return nil
-	}
-	return time.After(wait)
+	return waiter
 }
 
 // notification serves NOTIFICATION: it waits as a pop does, and takes nothing.

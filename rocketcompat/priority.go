@@ -14,6 +14,9 @@ const (
 	propertyLiteTopic = "__LITE_TOPIC"
 )
 
+// NoLiteTopics is why what concerns lite topics is refused.
+const NoLiteTopics = noLiteTopics
+
 // takePriority notes a message's priority, which chooses its queue (SendMessageProcessor.sendMessage): 0 the first one, and so on. A message that is also
 // delayed, ordered or transactional has none. A message for a lite topic is refused: it would be stored, and nobody who wants it would get it.
 func (s *Send) takePriority() error {

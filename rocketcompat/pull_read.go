@@ -19,6 +19,7 @@ type puller struct {
 	bytes int
 	// popped is where what the group had popped ends; see afterPop.
 	popped message.Offset
+	retry  bool      // the queue is of the retry topic of a group that pops
 	last   Delivered // the message that was shown last
 	table  []byte    // memory for its properties
 }

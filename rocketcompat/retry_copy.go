@@ -42,6 +42,9 @@ func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sen
 	// A message without an origin is no consumer's copy: an operator sends a dead letter once more.
 	c.dead = orderly && c.origin.id != "" || c.failures() > c.retryLimit(img)
 	c.markOrigin()
+	if err := f.redirectResent(ctx, img, c); err != nil {
+		return Sent{}, err
+	}
 	stored, queueID, err := f.storeFailure(ctx, c)
 	if err != nil {
 		return Sent{}, err

@@ -75,6 +75,19 @@ func (f *Front) Route(via Endpoint, name string) (remoting.TopicRoute, error) {
 	return route, nil
 }
 
+// WriteQueues lists the brokers that take a topic's messages, also those that have no leader at the moment; nil if there is no such topic.
+func (f *Front) WriteQueues(name string) (queues []remoting.QueueData) {
+	img := f.cluster.Image()
+	t, ok := img.Resolve(name)
+	for s := range img.Shards() {
+		if ok && controller.ServedOn(t, s) && f.takesMessages(s.Name) {
+			shape := shapeOf(t, s)
+			queues = append(queues, remoting.QueueData{Broker: s.Name, WriteQueues: shape.write, Perm: shape.perm})
+		}
+	}
+	return queues
+}
+
 // templateRoute shows every broker as a place for new topics. Without automatic creation there is no such route, and the
 // sentence says which switch that is.
 func (f *Front) templateRoute(img *image.Image, via Endpoint) (remoting.TopicRoute, error) {

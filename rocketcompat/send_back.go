@@ -6,6 +6,7 @@ import (
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -67,21 +68,26 @@ func (f *Front) SendBack(ctx context.Context, b *SendBack) error {
 
 // readFailed reads the message that failed and makes the copy that is to be stored.
 func (f *Front) readFailed(img *image.Image, c *failure, b *SendBack) error {
-	position := b.Position
 	store, err := f.storeOf(img, c.shard)
 	if err != nil {
 		return err
 	}
-	at := message.Position(position)
-	found, ordinal, err := store.Lookup(at)
+	found, ordinal, err := store.Lookup(message.Position(b.Position))
 	if err != nil {
-		return notSent(position, err)
+		return notSent(b.Position, err)
 	}
-	records, err := store.Records(&found)
+	return f.copyFailed(img, c, store, &found, ordinal, b.Topic)
+}
+
+// copyFailed makes the copy of a record of a batch. Called is the consumer's name for its topic.
+func (f *Front) copyFailed(img *image.Image, c *failure, store *rocketcore.Store, found *rocketcore.Found, ordinal int, called string) error {
+	at := found.Position + message.Position(ordinal)
+	position := int64(at)
+	records, err := store.Records(found)
 	if err != nil {
 		return err
 	}
-	attributes, err := attributesOf(&found)
+	attributes, err := attributesOf(found)
 	if err != nil {
 		return err
 	}
@@ -93,7 +99,7 @@ func (f *Front) readFailed(img *image.Image, c *failure, b *SendBack) error {
 	c.message = message.FromRecord(records[i], records[i].Attributes(attributes))
 	// Every message of RocketMQ's clients has a UNIQ_KEY. That also tells for a copy, whose form doesn't.
 	c.fromKafka = c.message.Form != message.FormPlain || c.message.UniqKey() == ""
-	showDequeued(&c.message, &found)
+	showDequeued(&c.message, found)
 	c.message.ReconsumeTimes++
 	id := remoting.OffsetMessageID(f.storeHost(img, c.via), position)
 	c.origin = origin{
@@ -101,7 +107,7 @@ func (f *Front) readFailed(img *image.Image, c *failure, b *SendBack) error {
 		offset: found.BaseOffset + message.Offset(records[i].OffsetDelta),
 	}
 	c.dead = c.level < 0 || c.failures() > c.retryLimit(img)
-	addProperty(&c.message, propertyRetryTopic, f.consumedAs(img, topic, b.Topic))
+	addProperty(&c.message, propertyRetryTopic, f.consumedAs(img, topic, called))
 	addProperty(&c.message, propertyOriginMessageID, id)
 	c.note(message.PropertyWait, "false")
 	if c.dead {

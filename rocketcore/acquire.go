@@ -22,6 +22,8 @@ type Acquisition struct {
 	Begin message.Offset
 	// Holder is who settles the records. Each acquisition has another one, which is not 0.
 	Holder uint64
+	// Member is the holder's name for operators; see Store.LeaseHolders.
+	Member string
 	For    time.Duration
 	// Attempt, if it is not 0, names the acquisition. If the latest one of the queue is made again by its name, it returns the same records, since its
 	// answer may have been lost.
@@ -74,7 +76,6 @@ type Acquired struct {
 // SpentRecord is one that nobody is to get again.
 type SpentRecord struct {
 	Offset   message.Offset
-	Position message.Position
 	Times    int // it was lent
 	Rejected bool
 }
@@ -84,6 +85,8 @@ type Acquiring struct {
 	ticket  *raftlog.Ticket // nil: there is nothing to be lent
 	out     Acquired
 	release func()
+	store   *Store
+	name    holderName
 }
 
 // Acquire begins to lend records. Errors: ErrBusy, those of Read, and ctx's; Wait has those of the log.
@@ -104,7 +107,8 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*Acquiring, error)
 		release()
 		return &Acquiring{out: g.out}, nil
 	}
-	return &Acquiring{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release}, nil
+	name := holderName{key: state.OffsetKey{Group: a.Group, Queue: a.Queue}, holder: a.Holder, member: a.Member}
+	return &Acquiring{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: s, name: name}, nil
 }
 
 // Proposed says that there is something to be lent, or passed over. Else Wait returns at once.
@@ -125,6 +129,9 @@ func (p *Acquiring) Wait(ctx context.Context) (Acquired, error) {
 		return Acquired{}, fmt.Errorf("result %T: %w", answer, ErrFailed)
 	}
 	p.out.Records, p.out.Until, p.out.Settled = lent.Records, lent.Until, lent.Settled
+	if p.name.records = lent.Records; len(lent.Records) > 0 {
+		p.store.nameHolder(p.name)
+	}
 	return p.out, nil
 }
 
@@ -163,8 +170,7 @@ func (g *gathering) gather() error {
 			return err
 		}
 	}
-	if !fresh || g.full {
-		g.cmd.From, g.cmd.To = 0, 0
+	if !fresh || g.full || g.taken >= g.Records {
 		return nil
 	}
 	return g.goOn()
@@ -227,7 +233,7 @@ func (g *gathering) look(l lentBefore) error {
 				return false
 			}
 			if found = true; l.spent {
-				g.spent(f, r, l)
+				g.spent(l)
 				return false
 			}
 			switch g.Take(f, r, attributes, l.at, l.times) {
@@ -251,12 +257,12 @@ func (g *gathering) look(l lentBefore) error {
 	return nil
 }
 
-func (g *gathering) spent(f *Found, r *message.Record, l lentBefore) {
+func (g *gathering) spent(l lentBefore) {
 	if g.Drop {
 		g.cmd.Gone = state.AppendOffset(g.cmd.Gone, l.at)
 		return
 	}
-	g.out.Spent = append(g.out.Spent, SpentRecord{l.at, f.Position + message.Position(r.OffsetDelta), l.times, l.rejected})
+	g.out.Spent = append(g.out.Spent, SpentRecord{l.at, l.times, l.rejected})
 }
 
 func (g *gathering) took() {
@@ -334,11 +340,11 @@ func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (ne
 			}
 			return !g.full
 		})
-		if g.full = g.full || g.taken >= g.Records; g.full {
-			return min(next, f.End()), nil
-		}
 		if err != nil && !errors.Is(err, ErrUndecodableBatch) {
 			return from, err
+		}
+		if g.full = g.full || g.taken >= g.Records; g.full {
+			return min(next, f.End()), nil
 		}
 	}
 	return next, nil

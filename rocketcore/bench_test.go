@@ -276,7 +276,7 @@ func BenchmarkLease(b *testing.B) {
 				holder++
 				began := time.Now()
 				acquiring, err := s.Acquire(context.Background(), &Acquisition{
-					Group: "g", Queue: keys[0], Holder: holder, For: time.Hour, Records: each, Times: 16, Limit: 2 * out,
+					Group: "g", Queue: keys[0], Holder: holder, Member: "member", For: time.Hour, Records: each, Times: 16, Limit: 2 * out,
 					Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
 				})
 				if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -22,8 +21,9 @@ type LentQueue struct {
 	Since   int64
 	Times   int
 	Waiting int
-	// Acquired is when records were lent last, ms.
+	// Acquired is when records were lent last, ms, and Holder to whom.
 	Acquired int64
+	Holder   uint64
 }
 
 // LentQueue returns how a group stands in a queue; false if its members were lent nothing there.
@@ -71,7 +71,7 @@ const maxCounted = 10_000
 func (m *machine) lentQueue(k state.OffsetKey, q *state.LeasedQueue) LentQueue {
 	leases := &m.state.Leases
 	out := LentQueue{
-		Group: k.Group, Queue: k.Queue, Settled: leases.Settled(q), Next: q.Next, Out: leases.Count(q), Acquired: q.Acquired,
+		Group: k.Group, Queue: k.Queue, Settled: leases.Settled(q), Next: q.Next, Out: leases.Count(q), Acquired: q.Acquired, Holder: q.Holder,
 	}
 	for _, l := range leases.Of(q) {
 		out.Since, out.Times = l.Since, int(l.Count)
@@ -121,99 +121,6 @@ func (a *acquisitions) enter(ctx context.Context, k state.OffsetKey, try bool) (
 	case <-ctx.Done():
 		done()
 		return nil, ctx.Err()
-	}
-}
-
-// LeaseWatch waits until members of a group may be lent something of a queue. The zero value waits for nothing.
-type LeaseWatch struct {
-	arrivals Watch
-	key      state.OffsetKey
-	signal   notify.Signal // nil: it waits for nothing
-	blocked  bool          // guarded by the watches' mu: until somebody settles something
-	watches  *leaseWatches
-}
-
-// leaseWatches are those of a store.
-type leaseWatches struct {
-	mu  sync.Mutex
-	all map[state.OffsetKey]map[*LeaseWatch]struct{} // guarded by mu
-}
-
-// WatchLeases has changed notified when an acquisition with these properties may find more than one that has found nothing. Due is when records come
-// back by themselves, by Store.Now; 0: none do. The watch must be stopped before it is set again. Of the acquisition it takes Group, Queue, Begin,
-// Ordered, Attempt, Limit and Uncommitted.
-func (s *Store) WatchLeases(w *LeaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
-	w.key, w.signal, w.watches = state.OffsetKey{Group: a.Group, Queue: a.Queue}, changed, &s.lendable
-	s.lendable.add(w)
-	next, blocked := a.Begin, false
-	m, now := s.machine, s.Now()
-	m.mu.RLock()
-	if q := m.state.LeasedQueues.Get(w.key); q != nil {
-		leases := &m.state.Leases
-		next = q.Next
-		due, _ = leases.Earliest(q)
-		if a.Ordered && leases.Blocks(q, now, a.Attempt) {
-			for _, l := range leases.Of(q) {
-				due = max(due, l.Until)
-			}
-			blocked = true
-		}
-		blocked = blocked || leases.Count(q) >= a.Limit
-	}
-	m.mu.RUnlock()
-	if !blocked {
-		s.lendable.unblock(w)
-		s.Watch(&w.arrivals, changed, a.Queue, next, a.isolation())
-	}
-	return due
-}
-
-// Stop ends the waiting.
-func (w *LeaseWatch) Stop() {
-	if w.signal == nil {
-		return
-	}
-	w.arrivals.Stop()
-	w.watches.remove(w)
-	w.signal = nil
-}
-
-// add has a watch told of everything until it is known what it waits for.
-func (l *leaseWatches) add(w *LeaseWatch) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	w.blocked = true
-	if l.all == nil {
-		l.all = map[state.OffsetKey]map[*LeaseWatch]struct{}{}
-	}
-	if l.all[w.key] == nil {
-		l.all[w.key] = map[*LeaseWatch]struct{}{}
-	}
-	l.all[w.key][w] = struct{}{}
-}
-
-func (l *leaseWatches) unblock(w *LeaseWatch) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	w.blocked = false
-}
-
-func (l *leaseWatches) remove(w *LeaseWatch) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if delete(l.all[w.key], w); len(l.all[w.key]) == 0 {
-		delete(l.all, w.key)
-	}
-}
-
-// notify tells who waits for a queue that something was settled, or that something came back, which concerns all.
-func (l *leaseWatches) notify(k state.OffsetKey, back bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for w := range l.all[k] {
-		if back || w.blocked {
-			w.signal.Notify()
-		}
 	}
 }
 

@@ -73,6 +73,7 @@ type Store struct {
 	deferred      deferredCommits
 	acquiring     acquisitions
 	lendable      leaseWatches
+	holders       holderNames
 	timers        timers
 	compaction    compaction
 	keys          *keyindex.Index

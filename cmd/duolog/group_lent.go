@@ -18,7 +18,25 @@ func writeLent(w writer, lent []remoting.LentQueue, now time.Time) error {
 	if err := table.flush(); err != nil {
 		return err
 	}
+	if err := writeHolders(w, lent, now); err != nil {
+		return err
+	}
 	_, err := fmt.Fprintln(w, "OUT are messages that consumers have got and not acknowledged. WAITING of them are for whoever asks next. FIRST is the offset of the "+
 		"first, which was DELIVERED so often, last so long AGO")
 	return err
+}
+
+// writeHolders shows who has the messages. A node does not know to whom an earlier leader has delivered.
+func writeHolders(w writer, lent []remoting.LentQueue, now time.Time) error {
+	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "OUT", "FIRST", "MOST DELIVERED", "LONGEST"), 0
+	for _, q := range lent {
+		for _, h := range q.Holders {
+			table.row(orDash(h.Member), q.Topic, q.Partition, h.Out, h.First, h.Times, now.Sub(time.UnixMilli(h.Since)).Round(time.Second))
+			rows++
+		}
+	}
+	if rows == 0 {
+		return nil
+	}
+	return table.flush()
 }

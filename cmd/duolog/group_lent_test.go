@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,12 +22,12 @@ func TestPoppedMessagesAreShown(t *testing.T) {
 	must.OK(t, err)
 	defer func() { _ = c.Close() }()
 	pop := remoting.NewRequest(remoting.PopMessage).Field("consumerGroup", "billing").Field("topic", "orders").Field("queueId", "-1").Field("maxMsgNums", "2").
-		Field("invisibleTime", "60000").Field("pollTime", "0").Field("initMode", "0")
+		Field("invisibleTime", "3600000").Field("pollTime", "0").Field("initMode", "0")
 	if _, err := c.Ask(t.Context(), pop); err != nil {
 		t.Fatal(err)
 	}
 	text := strings.Join(strings.Fields(v.ok("group", "describe", "billing")), " ")
-	if !strings.Contains(text, "TOPIC PARTITION OUT WAITING FIRST DELIVERED AGO orders 0 2 0 0 1 0s") {
+	if !regexp.MustCompile(`OUT WAITING FIRST DELIVERED AGO orders 0 2 0 0 1 \w+ HELD BY .* LONGEST 127.0.0.1:\d+ orders 0 2 0 1 `).MatchString(text) {
 		t.Errorf("the group is described as\n%s", text)
 	}
 	if text := strings.Join(strings.Fields(v.ok("group", "describe", "billing", "-o", "json")), ""); !strings.Contains(text, `"lent":[{"group":"billing","topic":"orders","partition":0,"out":2`) {

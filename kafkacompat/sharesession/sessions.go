@@ -3,6 +3,7 @@ package sharesession
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -19,6 +20,8 @@ var (
 	ErrEpoch = errors.New("the epoch is not the next one of the share session")
 	// ErrAcknowledges says that a request opens a session and acknowledges records, of which its member can't have any.
 	ErrAcknowledges = errors.New("a request that opens a share session can't acknowledge records")
+	// ErrTooLarge says that a session would have more than maxPartitions.
+	ErrTooLarge = fmt.Errorf("a share session can have %d partitions at most", maxPartitions)
 	// ErrFull says that there are as many sessions as there may be.
 	ErrFull = errors.New("the node has as many share sessions as it may (group.share.max.share.sessions)")
 )
@@ -28,6 +31,9 @@ const (
 	First = 0  // opens a session, in place of one that the member has
 	Last  = -1 // closes it
 )
+
+// maxPartitions bounds what a member can make a node remember, request by request.
+const maxPartitions = 100_000
 
 // Key names a session.
 type Key struct{ Group, Member string }
@@ -110,6 +116,10 @@ func (s *Sessions) Fetch(r *Request) ([]message.Queue, error) {
 	had.next()
 	had.add(r.Add)
 	had.forget(r.Forget)
+	if len(had.partitions) > maxPartitions {
+		had.forget(r.Add)
+		return nil, ErrTooLarge
+	}
 	return slices.Clone(had.partitions), nil
 }
 

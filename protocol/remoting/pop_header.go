@@ -55,13 +55,23 @@ type PopHandle struct {
 	StartOffset     int64 // of those that the pop brought of the queue
 	PopTime         int64 // ms
 	InvisibleMillis int64
-	ReviveQueue     int32 // tells apart what was popped at the same time; OrderedPop: in order
-	Retry           string
+	ReviveQueue     int32  // tells apart what was popped at the same time; OrderedPop: in order
+	Retry           string // the kind of topic that has the message: PopNormal and so on
 	Broker          string
 	QueueID         int32
 	Offset          int64
 	Position        int64 // of the message; only gRPC clients get it
 }
+
+// Kinds of topics in handles.
+const (
+	PopNormal  = "0"
+	PopRetryV1 = "1" // %RETRY%group_topic
+	PopRetryV2 = "2" // %RETRY%group+topic
+)
+
+// PropertyPopHandle is the property that has the handle. Brokers set it in messages of retry topics.
+const PropertyPopHandle = "POP_CK"
 
 // String is the handle as clients have it.
 func (h *PopHandle) String() string {
@@ -102,17 +112,17 @@ func ParsePopHandle(text string) (PopHandle, error) {
 }
 
 // AppendStartOffset adds a queue to the field startOffsetInfo. A queue may be there once.
-func AppendStartOffset(dst string, queue int32, first int64) string {
-	return fmt.Sprintf("%s0 %d %d", separated(dst), queue, first)
+func AppendStartOffset(dst, retry string, queue int32, first int64) string {
+	return fmt.Sprintf("%s%s %d %d", separated(dst), retry, queue, first)
 }
 
 // AppendMessageOffsets adds the offsets of a queue's messages to the field msgOffsetInfo, in the order of the body.
-func AppendMessageOffsets(dst string, queue int32, offsets []int64) string {
+func AppendMessageOffsets(dst, retry string, queue int32, offsets []int64) string {
 	texts := make([]string, len(offsets))
 	for i, at := range offsets {
 		texts[i] = strconv.FormatInt(at, 10)
 	}
-	return fmt.Sprintf("%s0 %d %s", separated(dst), queue, strings.Join(texts, ","))
+	return fmt.Sprintf("%s%s %d %s", separated(dst), retry, queue, strings.Join(texts, ","))
 }
 
 func separated(list string) string {
@@ -132,6 +142,7 @@ type BatchAck struct {
 type BatchAckEntry struct {
 	Group       string `json:"c"`
 	Topic       string `json:"t"`
+	Retry       string `json:"r"`
 	QueueID     int32  `json:"q"`
 	StartOffset int64  `json:"so"`
 	ReviveQueue int32  `json:"rq"`
@@ -194,4 +205,15 @@ type LentQueue struct {
 	First     int64  `json:"first"`   // offset of the first of them
 	Since     int64  `json:"since"`   // when that was delivered last, ms
 	Times     int    `json:"times"`   // how often
+
+	Holders []LentHolder `json:"holders,omitempty"`
+}
+
+// LentHolder is a member of a group with the messages that it has of a queue.
+type LentHolder struct {
+	Member string `json:"member"` // "": an earlier leader delivered them
+	Out    int    `json:"out"`
+	First  int64  `json:"first"` // offset
+	Since  int64  `json:"since"` // when it got the one that it has had longest, ms
+	Times  int    `json:"times"` // the highest delivery count among them
 }

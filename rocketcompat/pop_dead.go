@@ -1,0 +1,65 @@
+package rocketcompat
+
+import (
+	"context"
+	"errors"
+
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// moveSpent stores messages that were rejected, or delivered as often as may be, as the group's dead letters. What can't be stored now is tried again
+// with the next acquisition.
+func (f *Front) moveSpent(ctx context.Context, q *puller, spent []rocketcore.SpentRecord) {
+	for i := range spent {
+		if err := f.moveOne(ctx, q, &spent[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLent) && ctx.Err() == nil {
+			f.log.Warn("a message that a group fails to consume could not be stored as a dead letter; it is tried again", "group", q.Group, "topic", q.Topic,
+				"queue", q.QueueID, "offset", spent[i].Offset, "reason", err)
+		}
+	}
+}
+
+// moveOne reads the record whatever became of its transaction: share groups get uncommitted ones by default.
+func (f *Front) moveOne(ctx context.Context, q *puller, s *rocketcore.SpentRecord) error {
+	if _, open := q.store.LentTimes(q.Group, q.queue, s.Offset); !open {
+		return nil // another request has moved it
+	}
+	img := f.cluster.Image()
+	if named, ok := f.deadLetterTopicOf(img, q.Group); ok {
+		return f.moveToNamed(ctx, img, named, q, s)
+	}
+	got, err := q.store.Read(q.queue, s.Offset, rocketcore.ReadOptions{MinOne: true, MaxBatches: 1})
+	if err != nil {
+		return err
+	}
+	defer got.Release()
+	if len(got.Batches) == 0 {
+		return rocketcore.ErrNotFound
+	}
+	found := &got.Batches[0]
+	c := &failure{group: q.Group, via: q.Via, shard: q.shard, settings: groupSettings(img, q.Group, q.shard.Name), level: -1, limit: -1}
+	if err := f.copyFailed(img, c, q.store, found, int(s.Offset-found.BaseOffset), q.Topic); err != nil {
+		return err
+	}
+	c.message.ReconsumeTimes += int32(s.Times) - 1
+	return f.moveLent(ctx, q, s.Offset, c)
+}
+
+func (f *Front) moveLent(ctx context.Context, q *puller, at message.Offset, c *failure) error {
+	topic, err := f.failureTopic(ctx, c)
+	if err != nil {
+		return err
+	}
+	to, queueID, err := f.failureQueue(topic, c)
+	if err != nil {
+		return err
+	}
+	a, err := f.failureAppend(topic, c, to, queueID)
+	if err != nil {
+		return err
+	}
+	if _, err = to.store.MoveLent(ctx, q.Group, q.queue, at, &a); err == nil {
+		f.countFailure(c, false)
+	}
+	return err
+}

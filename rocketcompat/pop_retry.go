@@ -1,0 +1,103 @@
+package rocketcompat
+
+import (
+	"context"
+	"strings"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// A group that pops has a retry topic for each topic that it consumes (class KeyBuilder), and a pop reads both. A failed message comes again from its own
+// queue, so only what operators send is there, dead letters above all. gRPC clients never read the retry topic of consumers that pull.
+
+// popRetryTopic is the name under which it is stored: upstream's default, V1.
+func popRetryTopic(group, topic string) string { return retryTopic(group + "_" + topic) }
+
+// popRetryOrigin returns the topic whose retry topic has this name, in either spelling: %RETRY%group_topic (V1) or %RETRY%group+topic (V2).
+func popRetryOrigin(group, name string) (topic string, ok bool) {
+	rest, ok := strings.CutPrefix(name, retryTopic(group))
+	if !ok || len(rest) < 2 || rest[0] != '_' && rest[0] != '+' {
+		return name, false
+	}
+	return rest[1:], true
+}
+
+// settledTopic returns the topic that holds a message which a consumer settles. Some clients name the retry topic, others leave that to the handle.
+func settledTopic(group, named, retryFlag string) string {
+	if topic, ok := popRetryOrigin(group, named); ok || retryFlag == remoting.PopRetryV1 || retryFlag == remoting.PopRetryV2 {
+		return popRetryTopic(group, topic)
+	}
+	return named
+}
+
+// retryQueue finds the first queue of the retry topic on the broker of another queue; false if there is none. Its messages are shown under the name
+// of that queue's topic.
+func (f *Front) retryQueue(img *image.Image, of *puller) (puller, bool) {
+	t, ok := img.Topic(popRetryTopic(of.Group, of.Topic))
+	if !ok {
+		return puller{}, false
+	}
+	at, err := f.find(img, of.Via, t.Name, of.shard.Name, 0)
+	q, asked := *of, *of.Pull
+	asked.QueueID = 0
+	q.place, q.Pull, q.retry = at, &asked, true
+	return q, err == nil
+}
+
+// markRetry gives a message of the retry topic its handle, which clients can't make themselves. False says that the message is not for this group: the
+// name is also that of the retry topic of a group "group_topic", whose failed messages must not be shown.
+func (p *popper) markRetry(q *puller, d *Delivered) bool {
+	if d.ReconsumeTimes > 0 {
+		return false
+	}
+	h := p.handle
+	h.StartOffset, h.Offset, h.Position = int64(d.Offset), int64(d.Offset), int64(d.Position)
+	h.InvisibleMillis, h.Retry, h.Broker = p.Invisible.Milliseconds(), remoting.PopRetryV1, q.shard.Name
+	if len(d.Properties) > 0 {
+		d.Properties = append(d.Properties, message.Property{Name: remoting.PropertyPopHandle, Value: h.String()})
+	} else {
+		d.Table = remoting.AppendProperty(d.Table, remoting.PropertyPopHandle, h.String())
+	}
+	return true
+}
+
+// redirectResent sends a dead letter that an operator gives back to its group to where the group reads.
+func (f *Front) redirectResent(ctx context.Context, img *image.Image, c *failure) error {
+	name, _ := c.message.Property(propertyRetryTopic)
+	t, ok := f.resolve(img, name)
+	if !ok || c.dead || c.origin.id != "" || c.failures() > 0 {
+		return nil
+	}
+	committed, err := f.committedOffsets(ctx, c.group)
+	if err != nil {
+		return err
+	}
+	lent, shared, popped := false, false, false
+	for _, number := range t.OnShard(c.shard.ID) {
+		at, err := f.placeOf(img, message.Queue{Topic: message.TopicID(t.ID), Number: number})
+		if err != nil {
+			return err
+		}
+		if offset := committed[at.queue]; offset != nil && offset.Lent {
+			q, _ := at.store.LentQueue(c.group, at.queue)
+			lent, shared, popped = true, shared || q.Holder >= maxPopHolder, popped || q.Holder > 0 && q.Holder < maxPopHolder
+		}
+	}
+	switch {
+	case shared && !popped:
+		return refuse(remoting.NoPermission, "group %q is a share group, which reads no retry topic: send the message to a topic (--to %s)", c.group, t.Name)
+	case lent:
+		c.group, c.settings.RetryQueues = c.group+"_"+name, 1
+	}
+	return nil
+}
+
+// settling is the permission to settle a popped message. One of a retry topic needs what its pop has needed.
+var settling = onGroup(image.Read, "consumerGroup").and(permission{"Read on the topic", func(r *request) []need {
+	group, _ := r.Fields.Get("consumerGroup")
+	named, _ := r.Fields.Get("topic")
+	topic, _ := popRetryOrigin(group, named)
+	return []need{r.front.topicNeed(image.Read, topic)}
+}})

@@ -1,0 +1,131 @@
+package rocketcore
+
+import (
+	"sync"
+	"time"
+
+	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/rocketcore/internal/state"
+)
+
+// LeaseWaiter waits until a member of a group may be lent something of any of several queues. It is for one wait of one goroutine.
+type LeaseWaiter struct {
+	changed notify.Signal
+	watches []*leaseWatch
+	lapses  []*time.Timer
+}
+
+// NewLeaseWaiter returns one that watches nothing yet.
+func NewLeaseWaiter() *LeaseWaiter { return &LeaseWaiter{changed: notify.NewSignal()} }
+
+// acquirePause is the time until the next try if a record is free and an acquisition did not get it: another one was faster.
+const acquirePause = 20 * time.Millisecond
+
+// Watch adds the queue of an acquisition that has found nothing. It reads Group, Queue, Begin, Ordered, Attempt, Limit and Uncommitted.
+func (w *LeaseWaiter) Watch(s *Store, a *Acquisition) {
+	watch := &leaseWatch{}
+	w.watches = append(w.watches, watch)
+	if due := s.watchLeases(watch, w.changed, a); due > 0 {
+		left := time.Duration(due-s.Now()) * time.Millisecond
+		if left <= 0 {
+			left = acquirePause
+		}
+		w.lapses = append(w.lapses, time.AfterFunc(left, w.changed.Notify))
+	}
+}
+
+// Ready receives when another try may find something.
+func (w *LeaseWaiter) Ready() <-chan struct{} { return w.changed }
+
+// Stop ends the wait. It must be called.
+func (w *LeaseWaiter) Stop() {
+	for _, watch := range w.watches {
+		watch.arrivals.Stop()
+		watch.watches.remove(watch)
+	}
+	for _, lapse := range w.lapses {
+		lapse.Stop()
+	}
+}
+
+// leaseWatch waits until members of a group may be lent something of a queue.
+type leaseWatch struct {
+	arrivals Watch
+	key      state.OffsetKey
+	signal   notify.Signal
+	blocked  bool // guarded by the watches' mu: until somebody settles something
+	watches  *leaseWatches
+}
+
+// leaseWatches are those of a store.
+type leaseWatches struct {
+	mu  sync.Mutex
+	all map[state.OffsetKey]map[*leaseWatch]struct{} // guarded by mu
+}
+
+// watchLeases has changed notified when an acquisition with these properties may find more than one that has found nothing. Due is when records come
+// back by themselves, by Store.Now; 0: none do.
+func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
+	w.key, w.signal, w.watches = state.OffsetKey{Group: a.Group, Queue: a.Queue}, changed, &s.lendable
+	s.lendable.add(w)
+	next, blocked := a.Begin, false
+	m, now := s.machine, s.Now()
+	m.mu.RLock()
+	if q := m.state.LeasedQueues.Get(w.key); q != nil {
+		leases := &m.state.Leases
+		next = q.Next
+		due, _ = leases.Earliest(q)
+		if a.Ordered && leases.Blocks(q, now, a.Attempt) {
+			for _, l := range leases.Of(q) {
+				due = max(due, l.Until)
+			}
+			blocked = true
+		}
+		blocked = blocked || leases.Count(q) >= a.Limit
+	}
+	m.mu.RUnlock()
+	if !blocked {
+		s.lendable.unblock(w)
+		s.Watch(&w.arrivals, changed, a.Queue, next, a.isolation())
+	}
+	return due
+}
+
+// add has a watch told of everything until it is known what it waits for.
+func (l *leaseWatches) add(w *leaseWatch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w.blocked = true
+	if l.all == nil {
+		l.all = map[state.OffsetKey]map[*leaseWatch]struct{}{}
+	}
+	if l.all[w.key] == nil {
+		l.all[w.key] = map[*leaseWatch]struct{}{}
+	}
+	l.all[w.key][w] = struct{}{}
+}
+
+func (l *leaseWatches) unblock(w *leaseWatch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w.blocked = false
+}
+
+func (l *leaseWatches) remove(w *leaseWatch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if delete(l.all[w.key], w); len(l.all[w.key]) == 0 {
+		delete(l.all, w.key)
+	}
+}
+
+// notify tells who waits for a queue that something was settled, or that something came back, which concerns all.
+func (l *leaseWatches) notify(k state.OffsetKey, back bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for w := range l.all[k] {
+		if back || w.blocked {
+			w.signal.Notify()
+		}
+	}
+}
