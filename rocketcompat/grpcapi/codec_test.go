@@ -83,3 +83,18 @@ func TestMessagesThatAreRefused(t *testing.T) {
 		}
 	}
 }
+
+// TestPriorityField: the priority of a newer client becomes the property, and the property the field again.
+func TestPriorityField(t *testing.T) {
+	const field = "\xb0\x01\x07" // 22: 7
+	var sent, got v2.SystemProperties
+	if err := proto.Unmarshal([]byte("\xba\x01\x01x"+field), &sent); err != nil {
+		t.Fatal(err)
+	}
+	for name, value := range remoting.Properties(propertiesOf(&v2.Message{SystemProperties: &sent}, "T")) {
+		take(&got, name, value)
+	}
+	if encoded, err := proto.Marshal(&got); err != nil || string(encoded) != field {
+		t.Errorf("the consumer gets %q, %v", encoded, err)
+	}
+}

@@ -34,6 +34,7 @@ func (s *Server) messageOf(m *remoting.Message, topic *v2.Resource) *v2.Message 
 	}
 	out := &v2.Message{Topic: topic, SystemProperties: p, Body: body, UserProperties: map[string]string{}}
 	for name, value := range remoting.Properties(m.Properties) {
+		name, value = validText(name), validText(value)
 		if !reserved(name) {
 			out.UserProperties[name] = value
 			continue
@@ -45,6 +46,9 @@ func (s *Server) messageOf(m *remoting.Message, topic *v2.Resource) *v2.Message 
 	}
 	return out
 }
+
+// validText replaces what is not UTF-8. Protobuf refuses such a string, and the whole response with it.
+func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // take sets the field that a property stands for, if there is one.
 func take(p *v2.SystemProperties, name, value string) {
@@ -61,6 +65,12 @@ func take(p *v2.SystemProperties, name, value string) {
 		p.MessageGroup = &value
 		if p.MessageType == v2.MessageType_NORMAL {
 			p.MessageType = v2.MessageType_FIFO
+		}
+	case remoting.PropertyPopHandle:
+		p.ReceiptHandle = &value
+	case propertyPriority:
+		if priority, err := strconv.ParseInt(value, 10, 32); err == nil {
+			setPriority(p, int32(priority))
 		}
 	case propertyPrepared:
 		p.MessageType = v2.MessageType_TRANSACTION

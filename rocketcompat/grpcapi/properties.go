@@ -18,6 +18,7 @@ const (
 	propertyProducers = "PGROUP"
 	propertyImmunity  = "CHECK_IMMUNITY_TIME_IN_SECONDS"
 	propertyTrace     = "TRACE_CONTEXT"
+	propertyPriority  = "_SYS_MSG_PRIORITY_"
 	propertyDeadTopic = "DLQ_ORIGIN_TOPIC"
 	propertyDeadID    = "DLQ_ORIGIN_MESSAGE_ID"
 )
@@ -40,6 +41,9 @@ func propertiesOf(m *v2.Message, topic string) string {
 	add(message.PropertyUniqKey, p.GetMessageId())
 	add(message.PropertyShardingKey, p.GetMessageGroup())
 	add(propertyTrace, p.GetTraceContext())
+	if priority, ok := priorityOf(p); ok {
+		add(propertyPriority, strconv.Itoa(int(priority)))
+	}
 	if at := p.GetDeliveryTimestamp(); at != nil {
 		add(message.PropertyTimerDeliverMs, strconv.FormatInt(at.AsTime().UnixMilli(), 10))
 	}

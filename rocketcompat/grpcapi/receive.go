@@ -1,7 +1,9 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -17,6 +19,8 @@ const (
 	longestInvisible  = 12 * time.Hour
 	// answerTime is kept of a call's time for its answer.
 	answerTime = 500 * time.Millisecond
+	// brokerTurn is how long a simple consumer waits at one broker before the next one is asked.
+	brokerTurn = 250 * time.Millisecond
 )
 
 // ReceiveMessage gives a consumer messages that others don't get for a while, and waits for some if there are none (class ReceiveMessageActivity).
@@ -98,10 +102,10 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	if ordered && r.GetAutoRenew() { // push consumers ask for each queue by itself; simple ones name any, and mean all
 		queue = int64(r.GetMessageQueue().GetId())
 	}
-	answer, err := c.pop(ctx, until, func(wait time.Duration) *remoting.Command {
+	answer, broker, err := c.pop(ctx, until, c.brokersFor(r), func(broker string, wait time.Duration) *remoting.Command {
 		pop := remoting.NewRequest(remoting.PopMessage)
 		pop.Fields = make(remoting.Fields, 0, 13)
-		return pop.Field("consumerGroup", group).Field("topic", topic).Field("bname", r.GetMessageQueue().GetBroker().GetName()).
+		return pop.Field("consumerGroup", group).Field("topic", topic).Field("bname", broker).
 			IntField("queueId", queue).IntField("maxMsgNums", int64(r.GetBatchSize())).
 			IntField("invisibleTime", invisible.Milliseconds()).IntField("pollTime", wait.Milliseconds()).IntField("initMode", remoting.PopFromMax).
 			Field("expType", kind).Field("exp", expression).BoolField("order", ordered).Field("attemptId", r.GetAttemptId())
@@ -109,43 +113,70 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	if err != nil {
 		return nil, err
 	}
-	return c.unpack(answer, r, group, topic, invisible)
+	return c.unpack(answer, r, broker, group, topic, invisible)
 }
 
-// pop asks until there are messages, or the time is over: a node that forwards the request does not wait so long at once.
-func (c *client) pop(ctx context.Context, until time.Time, request func(wait time.Duration) *remoting.Command) (*remoting.Command, error) {
-	for {
-		began := time.Now()
-		wait := max(until.Sub(began), 0)
-		answer, err := c.ask(ctx, request(wait))
+// brokersFor lists the brokers to ask, first the one that the consumer names. A push consumer has a call open for each. A simple one names them in
+// turn, and would spend whole long polls at an empty broker while messages wait at another.
+func (c *client) brokersFor(r *v2.ReceiveMessageRequest) []string {
+	brokers := []string{r.GetMessageQueue().GetBroker().GetName()}
+	if r.GetAutoRenew() {
+		return brokers
+	}
+	front := c.server.front
+	route, _ := front.Route(front.Endpoint(c.Listener().Name(), c.Local()), nameOf(r.GetMessageQueue().GetTopic())) // the pop says what is wrong
+	for _, on := range route.Queues {
+		if on.Broker != brokers[0] && on.Perm&remoting.PermRead != 0 && on.ReadQueues > 0 {
+			brokers = append(brokers, on.Broker)
+		}
+	}
+	return brokers
+}
+
+// pop asks brokers in turn until one has messages, or the time is over. Even a single one is asked repeatedly: a forwarded request waits for a second at most.
+func (c *client) pop(
+	ctx context.Context, until time.Time, brokers []string, request func(broker string, wait time.Duration) *remoting.Command,
+) (*remoting.Command, string, error) {
+	for turn := 0; ; turn++ {
+		began, broker := time.Now(), brokers[turn%len(brokers)]
+		wait, askedAll := max(until.Sub(began), 0), turn >= len(brokers)-1
+		if !askedAll {
+			wait = 0
+		} else if len(brokers) > 1 {
+			wait = min(wait, brokerTurn)
+		}
+		answer, err := c.ask(ctx, request(broker, wait))
 		if !isRefused(err, remoting.PollingTimeout) {
-			return answer, err
+			if err != nil && broker != brokers[0] { // the consumer has not asked for that one
+				return c.pop(ctx, until, slices.DeleteFunc(brokers, func(b string) bool { return b == broker }), request)
+			}
+			return answer, broker, err
 		}
 		select {
 		case <-c.Draining():
-			return nil, err
+			return nil, "", err
 		default:
 		}
-		if time.Since(began) < min(wait, answerTime) || time.Until(until) <= 0 { // it does not wait at all, or has waited enough
-			return nil, err
+		if time.Since(began) < min(wait/2, answerTime) || askedAll && time.Until(until) <= 0 { // it does not wait at all, or has waited enough
+			return nil, "", err
 		}
 	}
 }
 
 // unpack takes the messages out of the answer to a pop.
-func (c *client) unpack(answer *remoting.Command, r *v2.ReceiveMessageRequest, group, topic string, invisible time.Duration) (*received, error) {
+func (c *client) unpack(answer *remoting.Command, r *v2.ReceiveMessageRequest, broker, group, topic string, invisible time.Duration) (*received, error) {
 	got := &received{answer: answer}
 	fields := answer.Reader()
 	handle := remoting.PopHandle{
-		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"), ReviveQueue: fields.Int32("reviveQid"), Retry: "0",
-		Broker: r.GetMessageQueue().GetBroker().GetName(),
+		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"), ReviveQueue: fields.Int32("reviveQid"),
+		Retry: remoting.PopNormal, Broker: broker,
 	}
 	if fields.Err() != nil {
 		return nil, errAnswer
 	}
 	err := c.messages(answer.Body, r.GetMessageQueue().GetTopic(), func(m *remoting.Message, out *v2.Message) error {
 		handle.StartOffset, handle.QueueID, handle.Offset, handle.Position = m.QueueOffset, m.QueueID, m.QueueOffset, m.PhysicalOffset
-		text := handle.String()
+		text := cmp.Or(out.SystemProperties.GetReceiptHandle(), handle.String()) // a message of a retry topic brings its own
 		out.SystemProperties.ReceiptHandle, out.SystemProperties.InvisibleDuration = proto.String(text), durationpb.New(invisible)
 		got.messages = append(got.messages, out)
 		got.lent = append(got.lent, lent{group: group, topic: topic, handle: text})

@@ -126,8 +126,6 @@ func each(all []lent, f func(l *lent)) {
 
 // renew renews the messages of all clients until the server is closed.
 func (s *Server) renew() {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
 	tick := time.NewTicker(renewTick)
 	defer tick.Stop()
 	for {
@@ -136,6 +134,7 @@ func (s *Server) renew() {
 		case <-s.closed:
 			return
 		}
+		ctx, cancel := context.WithTimeout(context.Background(), renewTick) // a shard without a majority must not hold up the next round
 		var renewing sync.WaitGroup
 		s.clients.Range(func(key, _ any) bool {
 			c := key.(*client)
@@ -143,5 +142,6 @@ func (s *Server) renew() {
 			return true
 		})
 		renewing.Wait()
+		cancel()
 	}
 }

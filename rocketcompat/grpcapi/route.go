@@ -102,7 +102,7 @@ func messageTypes(config string) []v2.MessageType {
 	case image.TransactionMessages:
 		return []v2.MessageType{v2.MessageType_TRANSACTION}
 	}
-	return []v2.MessageType{v2.MessageType_NORMAL, v2.MessageType_FIFO, v2.MessageType_DELAY, v2.MessageType_TRANSACTION}
+	return []v2.MessageType{v2.MessageType_NORMAL, v2.MessageType_FIFO, v2.MessageType_DELAY, v2.MessageType_TRANSACTION, priorityMessage}
 }
 
 // QueryAssignment tells a push consumer where to ask for messages: at each broker for those of any queue, or of each queue if the group consumes in order.

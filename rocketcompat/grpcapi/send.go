@@ -58,7 +58,11 @@ func (s *service) checkMessages(messages []*v2.Message) error {
 	}
 	takes := s.server.front.MessageType(nameOf(messages[0].GetTopic()))
 	for _, m := range messages {
-		if kind := m.GetSystemProperties().GetMessageType(); kind != v2.MessageType_MESSAGE_TYPE_UNSPECIFIED && !slices.Contains(messageTypes(takes), kind) {
+		kind := m.GetSystemProperties().GetMessageType()
+		if kind == liteMessage {
+			return errLiteTopics
+		}
+		if kind != v2.MessageType_MESSAGE_TYPE_UNSPECIFIED && !slices.Contains(messageTypes(takes), kind) {
 			return refuse(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "topic %q takes messages of type %s (message.type), this one is of type %v",
 				m.GetTopic().GetName(), takes, kind)
 		}
@@ -161,6 +165,11 @@ func (c *client) queueFor(topic string, group *string) (broker string, queue int
 	}
 	if err != nil {
 		return "", -1, nil // the front says what is wrong
+	}
+	if group != nil { // its messages must not move to another queue while a broker elects a leader
+		if queues := front.WriteQueues(topic); queues != nil {
+			route.Queues = queues
+		}
 	}
 	all := 0
 	writes := func(on *remoting.QueueData) int {

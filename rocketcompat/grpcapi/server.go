@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/keepalive"
@@ -82,7 +81,7 @@ func NewServer(front *rocketcompat.Front, o Options) *Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: o.IdleTimeout, Time: pingAfter, Timeout: pingWait}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingsApart, PermitWithoutStream: true}),
 	)
-	v2.RegisterMessagingServiceServer(s.grpc, &service{server: s})
+	s.grpc.RegisterService(messagingService(), &service{server: s})
 	s.running.Go(func() { _ = s.grpc.Serve((*handedOver)(s)) }) // it ends by Close
 	s.running.Go(s.renew)
 	return s

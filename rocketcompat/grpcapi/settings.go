@@ -25,7 +25,7 @@ const (
 // agree takes in what a client says of itself, and returns its settings as they are to be (class GrpcClientSettingsManager).
 func (c *client) agree(ctx context.Context, said *v2.Settings) (*v2.Settings, error) {
 	if said.GetClientType() > v2.ClientType_PULL_CONSUMER {
-		return nil, refuse(v2.Code_NOT_IMPLEMENTED, "lite topics are not served")
+		return nil, errLiteTopics
 	}
 	settings := proto.CloneOf(said)
 	beat := remoting.Heartbeat{ClientID: c.id}

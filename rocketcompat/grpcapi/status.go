@@ -62,10 +62,10 @@ func statusOf(err error) *v2.Status {
 	case err == nil:
 		return &v2.Status{Code: v2.Code_OK, Message: "OK"}
 	case errors.As(err, &own):
-		return &v2.Status{Code: own.code, Message: own.sentence}
+		return &v2.Status{Code: own.code, Message: validText(own.sentence)}
 	case errors.As(err, &front):
 		if code, ok := codesOf[front.code]; ok {
-			return &v2.Status{Code: code, Message: front.remark}
+			return &v2.Status{Code: code, Message: validText(front.remark)}
 		}
 	case errors.Is(err, context.DeadlineExceeded):
 		return &v2.Status{Code: v2.Code_PROXY_TIMEOUT, Message: err.Error()}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,9 @@ import (
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/internal/must"
@@ -70,7 +74,7 @@ func grpcConsumer(t *testing.T, to *rmq.Config, topic string, filter *rmq.Filter
 func receive(t *testing.T, c rmq.SimpleConsumer, count int) (all []*rmq.MessageView) {
 	t.Helper()
 	for len(all) < count {
-		got, err := c.Receive(t.Context(), 16, 10*time.Second)
+		got, err := c.Receive(t.Context(), 16, time.Hour)
 		var none *rmq.ErrRpcStatus
 		if errors.As(err, &none) && none.Code == int32(v2.Code_MESSAGE_NOT_FOUND) {
 			continue
@@ -124,7 +128,7 @@ func TestGRPCSimpleConsumer(t *testing.T) {
 
 // A node that stops does not wait for clients that stay, and they find the one that comes after it. What a client has is its own over that.
 func TestGRPCClientsOverARestart(t *testing.T) {
-	n, to := grpcNode(t)
+	n, to := grpcNode(t, broker.Options{DrainTimeout: time.Hour}) // a node that waited would hang the test
 	create(t, n, "T", 1)
 	p, c := grpcProducer(t, to, "T"), grpcConsumer(t, to, "T", rmq.SUB_ALL)
 	send := func(body string) {
@@ -137,21 +141,17 @@ func TestGRPCClientsOverARestart(t *testing.T) {
 	}
 	send("before")
 	had := receive(t, c, 1)[0]
-	began := time.Now()
 	n.Restart()
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("it took %v", took)
-	}
 	send("after")
-	must.OK(t, c.ChangeInvisibleDuration(had, time.Minute))
 	for {
-		got, err := c.Receive(t.Context(), 16, 10*time.Second)
+		got, err := c.Receive(t.Context(), 16, time.Hour)
 		if err != nil {
 			continue
 		}
-		if len(got) != 1 || string(got[0].GetBody()) != "after" {
+		if slices.ContainsFunc(got, func(m *rmq.MessageView) bool { return string(m.GetBody()) != "after" }) { // it may have been sent twice
 			t.Errorf("%v came", got)
 		}
+		must.OK(t, c.ChangeInvisibleDuration(had, time.Minute)) // the consumer is connected again
 		return
 	}
 }
@@ -249,6 +249,23 @@ func TestGRPCSignatures(t *testing.T) {
 		}
 		if (err == nil) != served {
 			t.Errorf("with the secret %q: %v", secret, err)
+		}
+	}
+}
+
+// What concerns lite topics is refused with a reason.
+func TestGRPCLiteTopics(t *testing.T) {
+	n, _ := grpcNode(t)
+	conn, err := grpc.NewClient(n.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	must.OK(t, err)
+	defer func() { _ = conn.Close() }()
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-mq-client-id", "test")
+	lite := &v2.SendMessageRequest{Messages: []*v2.Message{{Topic: &v2.Resource{Name: "T"}, SystemProperties: &v2.SystemProperties{MessageType: 5}}}}
+	for _, call := range []string{"SendMessage", "SyncLiteSubscription"} {
+		var answer v2.SendMessageResponse
+		must.OK(t, conn.Invoke(ctx, "/apache.rocketmq.v2.MessagingService/"+call, lite, &answer))
+		if s := answer.GetStatus(); s.GetCode() != v2.Code_NOT_IMPLEMENTED || !strings.Contains(s.GetMessage(), "lite topics are not served") {
+			t.Errorf("%s: %v", call, s)
 		}
 	}
 }

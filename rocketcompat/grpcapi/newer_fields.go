@@ -1,0 +1,56 @@
+package grpcapi
+
+import (
+	"context"
+	"slices"
+
+	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/duolog/duolog/rocketcompat"
+)
+
+// RocketMQ 5.4 and 5.5 have added priorities and lite topics to the protocol. The generated package is older, so they are known here by their numbers.
+const (
+	liteMessage     v2.MessageType = 5
+	priorityMessage v2.MessageType = 6
+
+	priorityField protowire.Number = 22 // of SystemProperties
+)
+
+var errLiteTopics = refuse(v2.Code_NOT_IMPLEMENTED, "%s", rocketcompat.NoLiteTopics)
+
+// priorityOf returns a message's priority; false if it has none.
+func priorityOf(p *v2.SystemProperties) (int32, bool) {
+	for rest := p.ProtoReflect().GetUnknown(); len(rest) > 0; {
+		number, kind, size := protowire.ConsumeField(rest)
+		if size < 0 {
+			break
+		}
+		if number == priorityField && kind == protowire.VarintType {
+			_, _, tag := protowire.ConsumeTag(rest)
+			priority, _ := protowire.ConsumeVarint(rest[tag:])
+			return int32(priority), true
+		}
+		rest = rest[size:]
+	}
+	return 0, false
+}
+
+func setPriority(p *v2.SystemProperties, priority int32) {
+	p.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, priorityField, protowire.VarintType), uint64(priority)))
+}
+
+// messagingService is the generated service with SyncLiteSubscription, which is refused with a reason.
+func messagingService() *grpc.ServiceDesc {
+	service := v2.MessagingService_ServiceDesc
+	service.Methods = append(slices.Clone(service.Methods), grpc.MethodDesc{
+		MethodName: "SyncLiteSubscription",
+		Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+			return &v2.HeartbeatResponse{Status: statusOf(errLiteTopics)}, decode(&emptypb.Empty{}) // both responses are a status and nothing else
+		},
+	})
+	return &service
+}
