@@ -27,7 +27,9 @@ type appendWork struct {
 //
 // Two goroutines do this in turns, so that one writes what has come while the other's sync is under way: whoever holds
 // writing takes and writes, and keeps it until it also holds syncing. So works are written, synced and answered in
-// order.
+// order. In async mode a third one syncs at intervals, and no answer waits for it.
+//
+// Turns are taken in the order writing, syncing, flushing.
 type writer struct {
 	l      *Log
 	handed atomic.Uint64 // last index of the newest work handed over; it may lie below an older one's
@@ -38,6 +40,7 @@ type writer struct {
 	wake  notify.Signal
 
 	writing, syncing turn
+	flushing         turn         // held during a sync, and while a snapshot replaces the segments
 	async            atomic.Bool  // acknowledgements do not wait for syncs
 	ticker           *time.Ticker // async mode: when to sync; it stands still otherwise
 	unsynced         atomic.Bool  // something was written since the last sync began
@@ -51,7 +54,7 @@ func (t turn) lock()   { t <- struct{}{} }
 func (t turn) unlock() { <-t }
 
 func newWriter(l *Log) *writer {
-	w := &writer{l: l, wake: notify.NewSignal(), writing: newTurn(), syncing: newTurn()}
+	w := &writer{l: l, wake: notify.NewSignal(), writing: newTurn(), syncing: newTurn(), flushing: newTurn()}
 	w.handed.Store(l.seg().Last())
 	w.ticker = time.NewTicker(l.opt.FlushInterval)
 	if w.async.Store(l.opt.Flush == FlushAsync); !w.async.Load() {
@@ -80,22 +83,13 @@ func (w *writer) close() {
 	w.wake.Notify()
 }
 
-// take waits for works. It returns none when the writer shall end, and nil works with more set on a flush tick. It needs
-// writing.
-func (w *writer) take() (works []*appendWork, more bool) {
+// take waits for works. It returns none when the writer shall end. It needs writing.
+func (w *writer) take() []*appendWork {
 	for {
-		works, done := w.queued()
-		if done {
-			return nil, false
+		if works, done := w.queued(); done || len(works) > 0 {
+			return works
 		}
-		if len(works) > 0 {
-			return works, true
-		}
-		select {
-		case <-w.wake:
-		case <-w.ticker.C:
-			return nil, true
-		}
+		<-w.wake
 	}
 }
 
@@ -110,10 +104,12 @@ func (w *writer) queued() (works []*appendWork, done bool) {
 	return works, false
 }
 
-// run starts the two goroutines' loop and returns when both have ended.
+// run starts the goroutines and returns when all have ended.
 func (w *writer) run() {
 	defer w.ticker.Stop()
-	var both sync.WaitGroup
+	var both, flusher sync.WaitGroup
+	ended := make(chan struct{})
+	flusher.Go(func() { w.flushAtIntervals(ended) })
 	for range 2 {
 		both.Go(func() {
 			for w.round() {
@@ -121,13 +117,29 @@ func (w *writer) run() {
 		})
 	}
 	both.Wait()
+	close(ended)
+	flusher.Wait()
+}
+
+// flushAtIntervals bounds what async mode can lose.
+func (w *writer) flushAtIntervals(ended <-chan struct{}) {
+	for w.l.Failed() == nil {
+		select {
+		case <-ended:
+			return
+		case <-w.ticker.C:
+		}
+		if err := w.sync(); err != nil {
+			w.l.fail(err)
+		}
+	}
 }
 
 // round takes works through the two turns. It returns false when the writer shall end.
 func (w *writer) round() bool {
 	w.writing.lock()
-	works, more := w.take()
-	if !more || w.l.Failed() != nil {
+	works := w.take()
+	if len(works) == 0 || w.l.Failed() != nil {
 		w.close() // wakes the other goroutine, or is why this one ends
 		w.writing.unlock()
 		return false
@@ -160,7 +172,10 @@ func (w *writer) round() bool {
 func (w *writer) writeAll(works []*appendWork) error {
 	for _, work := range works {
 		if work.replacesLog() {
-			if err := w.l.installSnapshot(work.prepared, work.hard); err != nil {
+			w.flushing.lock()
+			err := w.l.installSnapshot(work.prepared, work.hard)
+			w.flushing.unlock()
+			if err != nil {
 				return err
 			}
 		}
@@ -171,10 +186,10 @@ func (w *writer) writeAll(works []*appendWork) error {
 	return nil
 }
 
-// settle syncs, if works or a flush tick ask for it, and lets the responses of works go: first to the peers, then to this
+// settle syncs, if works ask for it, and lets the responses of works go: first to the peers, then to this
 // replica. It needs syncing.
 func (w *writer) settle(works []*appendWork) error {
-	mustSync, always := len(works) == 0, false
+	mustSync, always := false, false
 	for _, work := range works {
 		always = always || work.voted || work.changesMembers()
 		mustSync = mustSync || always || !w.async.Load() && (len(work.entries) > 0 || len(work.responses) > 0)
@@ -212,10 +227,10 @@ func (w *writer) write(work *appendWork) error {
 	if hard == nil && len(work.entries) == 0 {
 		return nil
 	}
-	w.unsynced.Store(true)
 	if err := w.l.seg().Append(behindEntries(hard, work.entries), work.entries); err != nil {
 		return err
 	}
+	w.unsynced.Store(true) // not earlier: a sync that begins during the write would clear it without covering the write
 	if hard != nil {
 		w.l.seg().SetCommit(hard.Commit)
 	}
@@ -243,12 +258,18 @@ func behindEntries(hard *segment.HardState, entries []segment.Entry) *segment.Ha
 // replacesLog says that the work brings a snapshot, from whose files the log goes on.
 func (w *appendWork) replacesLog() bool { return w.snapshot != nil }
 
+// sync makes durable what was written before the call.
 func (w *writer) sync() error {
+	w.flushing.lock()
+	defer w.flushing.unlock()
 	if !w.unsynced.Swap(false) {
 		return nil
 	}
 	start := time.Now()
 	err := w.l.seg().Sync()
+	if err != nil {
+		w.unsynced.Store(true) // whoever counted on this sync gets the error, too
+	}
 	w.l.counters.syncs.Add(1)
 	w.l.times.sync.Observe(time.Since(start).Seconds())
 	return err

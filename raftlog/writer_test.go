@@ -2,8 +2,12 @@ package raftlog
 
 import (
 	"log/slog"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
@@ -49,4 +53,66 @@ func TestTornAppendCommitsNothingSuperseded(t *testing.T) {
 		}
 		again.Abandon()
 	}
+}
+
+// holdNext stops the next operation of a kind until the returned function is called.
+func holdNext(fs *vfs.Fault, kind vfs.Kind) (release func()) {
+	held := make(chan struct{})
+	fs.BeforeOp(func(op vfs.Op) {
+		if op.Kind == kind {
+			fs.BeforeOp(nil)
+			<-held
+		}
+	})
+	return sync.OnceFunc(func() { close(held) })
+}
+
+// One goroutine of the writer syncs while the other writes. That sync does not cover the write, which needs one of its own.
+func TestSyncBesideAWriteDoesNotCountForIt(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fs := vfs.NewFault(1)
+		l, _ := openLone(t, fs)
+		defer closeLog(t, l)
+		mustPropose(t, l, set("a", "1"))
+		synctest.Wait()
+		release := holdNext(fs, vfs.OpWrite)
+		ticket := l.Propose(set("b", "2"))
+		synctest.Wait()
+		must.OK(t, l.writer.sync())
+		release()
+		_, err := ticket.Wait(t.Context())
+		must.OK(t, err)
+		if durable, last := l.seg().Durable(), l.seg().Last(); durable < last {
+			t.Errorf("entry %d is acknowledged, but only %d is on disk", last, durable)
+		}
+	})
+}
+
+// With FlushAsync no answer waits for a sync, and what was answered during one is covered by the next.
+func TestAsyncAnswersDoNotWaitForASync(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fs := vfs.NewFault(1)
+		l, _ := openLone(t, fs)
+		defer closeLog(t, l)
+		must.OK(t, l.Configure(Live{Flush: FlushAsync, SegmentBytes: l.opt.SegmentBytes}))
+		mustPropose(t, l, set("a", "1"))
+		synctest.Wait()
+		release := holdNext(fs, vfs.OpSync)
+		defer release()
+		time.Sleep(l.opt.FlushInterval)
+		synctest.Wait()
+		ticket := l.Propose(set("b", "2"))
+		synctest.Wait()
+		select {
+		case <-ticket.Done():
+		default:
+			t.Error("the answer waits for the disk")
+		}
+		release()
+		time.Sleep(l.opt.FlushInterval)
+		synctest.Wait()
+		if durable, last := l.seg().Durable(), l.seg().Last(); durable < last {
+			t.Errorf("an interval after entry %d was acknowledged, only %d is on disk", last, durable)
+		}
+	})
 }
