@@ -17,9 +17,9 @@ type table[K comparable, V any] struct {
 	free   []uint32
 	used   uint32
 
-	generation uint32         // counts checkpoints, from 1
-	changed    map[K]struct{} // rows that changed, came or went since the last checkpoint was begun
-	writing    *writing[K]    // the checkpoint that was begun and not released
+	generation uint32      // counts checkpoints, from 1
+	changed    map[K]bool  // rows that changed, came or went since the last checkpoint was begun; true: that one does not have the row
+	writing    *writing[K] // the checkpoint that was begun and not released
 }
 
 type row[K comparable, V any] struct {
@@ -43,14 +43,14 @@ type form[K comparable, V any] struct {
 
 // writing is what had changed when a checkpoint was begun.
 type writing[K comparable] struct {
-	keys map[K]struct{}
+	keys map[K]bool
 	old  map[K][]byte // the form at that moment of what changed since; nil: it did not exist
 }
 
 const slabRows = 256
 
 func newTable[K comparable, V any](f form[K, V]) table[K, V] {
-	return table[K, V]{form: f, places: map[K]uint32{}, generation: 1}
+	return table[K, V]{form: f, places: map[K]uint32{}, generation: 1, changed: map[K]bool{}}
 }
 
 // Len is the number of rows.
@@ -114,6 +114,9 @@ func (t *table[K, V]) remove(k K) bool {
 		return false
 	}
 	t.touch(r)
+	if t.changed[k] { // no checkpoint needs to hear of it: leases come and go by the million
+		delete(t.changed, k)
+	}
 	delete(t.places, k)
 	t.free = append(t.free, r.place)
 	*r = row[K, V]{}
@@ -130,10 +133,9 @@ func (t *table[K, V]) touch(r *row[K, V]) {
 
 // keepOld notes that a row is about to change or to come, and keeps its form if the checkpoint that is being written needs it.
 func (t *table[K, V]) keepOld(k K, v *V) {
-	if t.changed == nil {
-		t.changed = map[K]struct{}{}
+	if _, noted := t.changed[k]; !noted {
+		t.changed[k] = v == nil
 	}
-	t.changed[k] = struct{}{}
 	w := t.writing
 	if w == nil {
 		return
@@ -184,7 +186,7 @@ func (t *table[K, V]) freeze() {
 		panic("the last checkpoint was not released")
 	}
 	t.generation++
-	t.writing, t.changed = &writing[K]{keys: t.changed}, nil
+	t.writing, t.changed = &writing[K]{keys: t.changed}, map[K]bool{}
 }
 
 // release ends a checkpoint. If it was not published, its changes belong to the next one.
@@ -194,12 +196,8 @@ func (t *table[K, V]) release(published bool) {
 	if published || w == nil {
 		return
 	}
-	if t.changed == nil {
-		t.changed = w.keys
-		return
-	}
 	for k := range w.keys {
-		t.changed[k] = struct{}{}
+		t.changed[k] = false
 	}
 }
 

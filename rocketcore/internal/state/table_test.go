@@ -76,6 +76,19 @@ func TestTablesAreWrittenAsTheyWere(t *testing.T) {
 	}
 }
 
+// A row that comes and goes between two checkpoints costs nothing afterwards.
+func TestShortLivedRowsLeaveNothing(t *testing.T) {
+	table := testTable()
+	for k := range 1000 {
+		table.add(k, "")
+		table.remove(k)
+	}
+	table.freeze()
+	if err := table.write(&sync.Mutex{}, func(key, _ []byte) error { return fmt.Errorf("%s is written", key) }); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestSome walks a table a few places at a time, with free places in it.
 func TestSome(t *testing.T) {
 	table := testTable()
