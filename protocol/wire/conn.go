@@ -18,6 +18,7 @@ type Conn struct {
 	listener *Listener
 	socket   net.Conn
 	stream   net.Conn // what is read and written: socket, or TLS over it
+	cork     *corked  // between stream and socket; nil without TLS
 	remote   netip.AddrPort
 	opened   time.Time
 	ctx      context.Context

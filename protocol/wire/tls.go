@@ -48,7 +48,8 @@ func (c *Conn) secure() error {
 	if err := errors.Join(c.setReadDeadline(limit), c.socket.SetWriteDeadline(time.Now().Add(limit))); err != nil {
 		return err
 	}
-	secured := tls.Server(&begun{Conn: c.socket, first: first}, &tls.Config{GetConfigForClient: o.configFor})
+	c.cork = &corked{Conn: &begun{Conn: c.socket, first: first}}
+	secured := tls.Server(c.cork, &tls.Config{GetConfigForClient: o.configFor})
 	if err := secured.Handshake(); err != nil {
 		if c.isDraining() {
 			return ErrDraining

@@ -274,6 +274,9 @@ func (c *Conn) writeStep(step net.Buffers) error {
 	if err := c.beginWrite(); err != nil {
 		return err
 	}
+	if c.cork != nil {
+		return c.wrote(c.cork.writeThrough(c.stream, step))
+	}
 	return c.wrote(step.WriteTo(c.stream)) // consumes this copy of the slice header only
 }
 
