@@ -96,7 +96,7 @@ test: lint ## lint and every test; what CI runs
 MINUTES   ?= 60
 N         ?= 10000
 PEERSFLAGS ?=
-bench-peers: build ## Apache Kafka, Apache RocketMQ and us under the same loads in turns; writes the tables and the plot of docs/benchmarks.md
+bench-peers: build ## Apache Kafka, Apache RocketMQ and us under the same loads in turns; writes the tables of docs/benchmarks.md
 	$(GO) run ./test/lab versus -binary $(BIN) $(PEERSFLAGS)
 
 GIB       ?= 1

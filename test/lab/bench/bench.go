@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/duolog/duolog/test/harness/clients"
 	"github.com/duolog/duolog/test/harness/node"
 )
 
@@ -35,7 +36,7 @@ type settings struct {
 
 	// Of Versus alone.
 	document string
-	plot     string
+	home     *clients.Home
 }
 
 // flags are those that Run and Versus share.

@@ -47,7 +47,7 @@ func (t *compactedTopic) keyOf(number uint32) int {
 const markKey = "mark"
 
 func (t *compactedTopic) client(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(t.server.address), kgo.ClientID("duolog-lab"))...)
+	return kgo.NewClient(append(options, kgo.SeedBrokers(t.server.kafka), kgo.ClientID("duolog-lab"))...)
 }
 
 // admin lets f administer the server.

@@ -48,7 +48,7 @@ func (c *compaction) ours(ctx context.Context) (*compactor, error) {
 	v.start = func(ctx context.Context) error {
 		n, err := start(ctx, o)
 		if err == nil {
-			o, v.address, v.http, v.pids, v.stop = n.Again(), n.Kafka, n.HTTP, []int{n.PID()}, n.Stop
+			o, v.kafka, v.http, v.pids, v.stop = n.Again(), n.Kafka, n.HTTP, []int{n.PID()}, n.Stop
 		}
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *compaction) kafka(ctx context.Context) (*compactor, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &compactor{server: server{name: "Apache Kafka", dir: dir, address: p.Address, pids: []int{p.PID()}, stop: p.Stop}}
+	v := &compactor{server: server{name: "Apache Kafka", dir: dir, kafka: p.Address, pids: []int{p.PID()}, stop: p.Stop}}
 	v.start = func(ctx context.Context) error {
 		again, err := p.Again(ctx)
 		if err == nil {

@@ -2,6 +2,5 @@
 // digits don't. One generator makes every load, `duolog bench`.
 //
 // Run measures one binary, or two in turns; docs/benchmarks.md is written by hand from it. Versus measures Apache Kafka and Apache
-// RocketMQ beside us, in turns: ours waits for fsync before it answers; the others run with their defaults, and RocketMQ also with
-// SYNC_FLUSH. It writes its tables between two marks of docs/benchmarks.md, and the plot beside it.
+// RocketMQ beside us, in turns, with and without fsync. Each of its parts (parts.go) writes a section of docs/benchmarks.md.
 package bench

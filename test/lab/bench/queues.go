@@ -33,7 +33,7 @@ type crowd struct {
 
 // overQueues lets the same load over few and over many queues of a node take turns, and returns the medians.
 func (s settings) overQueues(ctx context.Context, n *node.Node, counts []int, request string) ([]measured, error) {
-	v := &server{name: ours, address: n.Kafka, pids: []int{n.PID()}}
+	v := serverOf(n)
 	runs := make([][]measured, len(counts))
 	for range s.rounds {
 		for i, count := range counts {
@@ -72,39 +72,39 @@ func measureQueues(ctx context.Context, s settings) error {
 	})
 }
 
-// ofManyQueues writes the same batches over few and over many queues of one node, leaves it alone, and starts it again.
-func ofManyQueues(ctx context.Context, s settings, r *report) (err error) {
+// manyQueues writes the same batches over few and over many queues of one node, leaves it alone, and starts it again.
+func (s settings) manyQueues(ctx context.Context) (c crowd, err error) {
 	dir, err := os.MkdirTemp(s.dir, "queues-")
 	if err != nil {
-		return err
+		return c, err
 	}
 	n, err := node.Start(ctx, node.Options{Binary: s.binary, DataDir: dir, Args: []string{"--log-level=warn"}})
 	if err != nil {
-		return err
+		return c, err
 	}
 	defer func() { err = errors.Join(err, n.Stop()) }()
-	if r.crowd.loads, err = s.overQueues(ctx, n, queueCounts, queueRequest); err != nil {
-		return err
+	if c.loads, err = s.overQueues(ctx, n, queueCounts, queueRequest); err != nil {
+		return c, err
 	}
 	const rest, alone = 5 * time.Second, 10 * time.Second
 	time.Sleep(rest) // what the load left to do gets done
 	before, err := n.CPU()
 	if err != nil {
-		return err
+		return c, err
 	}
 	time.Sleep(alone)
 	after, err := n.CPU()
 	if err != nil {
-		return err
+		return c, err
 	}
-	r.crowd.idle = (after - before).Seconds() / alone.Seconds()
+	c.idle = (after - before).Seconds() / alone.Seconds()
 	if err := n.Stop(); err != nil {
-		return err
+		return c, err
 	}
 	if n, err = node.Start(ctx, n.Again()); err != nil {
-		return err
+		return c, err
 	}
-	r.crowd.restart = n.Ready
-	r.crowd.rss, _, err = n.RSS()
-	return err
+	c.restart = n.Ready
+	c.rss, _, err = n.RSS()
+	return c, err
 }

@@ -3,11 +3,9 @@ package bench
 import (
 	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -16,133 +14,139 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// A table is what servers of one protocol did; ours is the last.
+// A table is what the servers of a part did.
 type table struct {
-	title   string
-	method  string // a sentence below the title, where the loads' names don't say enough
-	loads   []load
-	servers []*server
-	rows    [][]measured // by load and server
-}
-
-// report gathers what the page says.
-type report struct {
-	settings
-	began  time.Time
-	tables []table
-	crowd  crowd
+	part
+	idle []int64        // resident bytes before the first load, by server
+	runs [][][]measured // by load, server and round
 }
 
 // slowest is the lowest rate of a load.
 func (t *table) slowest(row int) float64 {
-	return slices.MinFunc(t.rows[row], func(a, b measured) int { return cmp.Compare(a.PerSecond, b.PerSecond) }).PerSecond
+	return slices.MinFunc(medians(t.runs[row]), func(a, b measured) int { return cmp.Compare(a.PerSecond, b.PerSecond) }).PerSecond
+}
+
+// paced says that the rate was given, and the latency is the result.
+func (m *measured) paced() bool { return m.What == "latency" || m.What == "delay" }
+
+// figure is what a run is judged by.
+func (m *measured) figure() float64 {
+	if m.paced() {
+		return max(m.Latency.P99, .001)
+	}
+	return m.PerSecond
 }
 
 // medians picks the run of each server whose rate, or, where the rate was given, whose p99 lies in the middle.
 func medians(rows [][]measured) []measured {
 	picked := make([]measured, len(rows))
 	for i, runs := range rows {
-		slices.SortFunc(runs, func(a, b measured) int {
-			if a.What != "produce" && a.Transactions == 0 && a.Latency != nil && b.Latency != nil {
-				return cmp.Compare(a.Latency.P99, b.Latency.P99)
-			}
-			return cmp.Compare(a.PerSecond, b.PerSecond)
-		})
-		picked[i] = runs[len(runs)/2]
+		sorted := slices.SortedFunc(slices.Values(runs), func(a, b measured) int { return cmp.Compare(a.figure(), b.figure()) })
+		picked[i] = sorted[len(runs)/2]
 	}
 	return picked
 }
 
-// The marks in the page between which the report stands.
-const (
-	beginMark = "<!-- versus: written by make bench-peers -->\n"
-	endMark   = "<!-- end of versus -->"
-)
+// A part's section of the page stands between two marks.
+func beginMark(part string) string { return "<!-- " + part + ": written by make bench-peers -->\n" }
 
-// write prints the report, and puts it into the page with its plot.
-func (r *report) write() error {
-	text := r.markdown()
-	fmt.Println("\n" + text)
-	if r.document == "" {
+const endMark = "<!-- end -->"
+
+// publish prints a part's text with its method, and puts both into the page.
+func (s settings) publish(part, text string) error {
+	text += fmt.Sprintf("\n`make bench-peers PEERSFLAGS='-only %s -rounds %d -time %v'` on %s, with %s.\n",
+		part, s.rounds, s.duration, time.Now().Format("2006-01-02"), machine())
+	fmt.Printf("\n%s%s\n\n", text, versions(s.binary))
+	if s.document == "" {
 		return nil
 	}
-	page, err := os.ReadFile(r.document)
+	page, err := os.ReadFile(s.document)
 	if err != nil {
 		return err
 	}
-	before, rest, ok := strings.Cut(string(page), beginMark)
-	_, after, ended := strings.Cut(rest, endMark)
-	if !ok || !ended {
-		return fmt.Errorf("%s lacks the marks between which the report goes", r.document)
+	before, rest, _ := strings.Cut(string(page), beginMark(part))
+	_, after, ok := strings.Cut(rest, endMark)
+	if !ok {
+		return fmt.Errorf("%s lacks the marks between which part %s goes", s.document, part)
 	}
-	return errors.Join(os.WriteFile(r.document, []byte(before+beginMark+"\n"+withoutGoals(text)+"\n"+endMark+after), 0o644),
-		os.WriteFile(r.plot, []byte(r.svg()), 0o644))
+	return os.WriteFile(s.document, []byte(before+beginMark(part)+"\n"+text+"\n"+endMark+after), 0o644)
 }
 
-// withoutGoals drops the last column of each table: the goals are the project's own, and say nothing to readers of the page.
-func withoutGoals(text string) string {
+// markdown is two tables: the ratios, and the figures behind them.
+func (t *table) markdown() string {
 	var b strings.Builder
-	for line := range strings.Lines(text) {
-		if row, ok := strings.CutSuffix(line, "|\n"); ok && strings.HasPrefix(row, "|") {
-			line = row[:strings.LastIndex(row, "|")+1] + "\n"
-		}
-		b.WriteString(line)
-	}
-	return b.String()
-}
-
-func (r *report) markdown() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "Taken on %s with %s, %s. Each load lasted %v; the servers took turns, %d times each, and the medians are shown. "+
-		"Before that, they had been under load until their rates rose no more.\n",
-		r.began.Format("2006-01-02"), machine(), versions(r.binary), r.duration, r.rounds)
-	if r.plot != "" {
-		fmt.Fprintf(&b, "\n![Rates against the originals'](%s)\n", filepath.Base(r.plot))
-	}
-	for i := range r.tables {
-		r.tables[i].markdown(&b)
-	}
-	if len(r.crowd.loads) > 0 {
-		r.crowd.markdown(&b)
-	}
-	return b.String()
-}
-
-func (t *table) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "\n### %s\n\n", t.title)
+	fmt.Fprintf(&b, "### %s\n\n", t.title)
 	if t.method != "" {
-		fmt.Fprintf(b, "%s\n\n", t.method)
+		fmt.Fprintf(&b, "%s\n\n", t.method)
 	}
-	fmt.Fprintf(b, "| load |")
+	t.writeRatios(&b)
+	b.WriteString("\n")
+	t.writeFigures(&b)
+	return b.String()
+}
+
+func (t *table) writeRatios(b *strings.Builder) {
+	b.WriteString("| load |")
+	for _, p := range t.pairs {
+		fmt.Fprintf(b, " %s |", p.title)
+	}
+	fmt.Fprintf(b, "\n|---|%s\n", strings.Repeat("---|", len(t.pairs)))
+	for i, l := range t.loads {
+		fmt.Fprintf(b, "| %s |", l.name)
+		for _, p := range t.pairs {
+			fmt.Fprintf(b, " %s |", against(t.runs[i][p.own], t.runs[i][p.other]))
+		}
+		b.WriteString("\n")
+	}
+}
+
+func (t *table) writeFigures(b *strings.Builder) {
+	b.WriteString("| load, and arguments of `duolog bench` |")
 	for _, v := range t.servers {
 		fmt.Fprintf(b, " %s |", v.name)
 	}
-	fmt.Fprintf(b, " rate against | CPU against | p99 against | goal |\n|---|%s---|---|---|---|\n", strings.Repeat("---|", len(t.servers)))
+	fmt.Fprintf(b, " client's limit |\n|---|---|%s\n", strings.Repeat("---|", len(t.servers)))
+	most := make([]int64, len(t.servers))
 	for i, l := range t.loads {
-		fmt.Fprintf(b, "| %s |", l.name)
-		for j := range t.servers {
-			fmt.Fprintf(b, " %s |", t.rows[i][j].cell())
+		fmt.Fprintf(b, "| %s: `%s` |", l.name, strings.Join(l.args, " "))
+		typical := medians(t.runs[i])
+		for j, m := range typical {
+			fmt.Fprintf(b, " %s |", m.cell())
+			for _, run := range t.runs[i][j] {
+				most[j] = max(most[j], run.rss)
+			}
 		}
-		c := t.compared(i)
-		fmt.Fprintf(b, " %s | %s | %s | %s |\n", times(c.rate), times(c.cpu), times(c.p99), c.verdict(l.goal))
+		fmt.Fprintf(b, " %s |\n", typical[t.pairs[0].own].clientLimit())
 	}
-	fmt.Fprintf(b, "| resident memory, idle and after these loads |")
-	for j, v := range t.servers {
-		fmt.Fprintf(b, " %d, %d MiB |", v.idle>>20, t.rows[len(t.rows)-1][j].rss>>20)
+	b.WriteString("| resident memory: idle, and the most after a run |")
+	for j := range t.servers {
+		fmt.Fprintf(b, " %d, %d MiB |", t.idle[j]>>20, most[j]>>20)
 	}
-	last := t.rows[len(t.rows)-1]
-	share := float64(last[len(last)-1].rss) / float64(last[0].rss)
-	fmt.Fprintf(b, " – | – | – | %s |\n", reached(share <= .1, fmt.Sprintf("a tenth: %.2f", share)))
+	b.WriteString(" – |\n")
 }
 
-// cell is what one server did: rate, processor time for a million records, latency.
+// against compares two servers round by round: the median ratio, its range, and the median ratio of the CPU for a record.
+func against(own, other []measured) string {
+	var figures, cpus []float64
+	for i := range own {
+		figures = append(figures, own[i].figure()/other[i].figure())
+		cpus = append(cpus, own[i].cpuPerMillion()/max(other[i].cpuPerMillion(), 1e-9))
+	}
+	text := fmt.Sprintf("**%.2f ×** (%.2f to %.2f), CPU %.2f ×", median(figures), slices.Min(figures), slices.Max(figures), median(cpus))
+	if own[0].paced() {
+		return "p99 " + text
+	}
+	return text
+}
+
+// cell is what one server did: rate or latency, and its CPU for a record.
 func (m *measured) cell() string {
 	if n := float64(m.Transactions); n > 0 {
-		return fmt.Sprintf("%s transactions/s, %.2f ms CPU each; a commit takes p50 %.1f, p99 %.1f ms", short(n/m.Seconds), 1000*m.cpu.Seconds()/n, m.Latency.P50, m.Latency.P99)
+		return fmt.Sprintf("%s transactions/s, %.2f ms; p99 of a commit %.1f ms", short(n/m.Seconds), 1000*m.cpu.Seconds()/n, m.Latency.P99)
 	}
-	text := fmt.Sprintf("%s/s, %.1f s CPU/M", short(m.PerSecond), m.cpuPerMillion())
-	if m.Latency != nil && m.What != "produce" {
-		text = fmt.Sprintf("p50 %.1f, p99 %.1f, p99.9 %.1f ms at %s/s, %.1f s CPU/M", m.Latency.P50, m.Latency.P99, m.Latency.P999, short(m.PerSecond), m.cpuPerMillion())
+	text := fmt.Sprintf("%s/s, %.2f µs", short(m.PerSecond), m.cpuPerMillion())
+	if m.paced() {
+		text = fmt.Sprintf("p50 %.1f, p99 %.1f ms at %s", m.Latency.P50, m.Latency.P99, text)
 	}
 	if m.Refused > 0 {
 		text += fmt.Sprintf(", %d sends refused as busy", m.Refused)
@@ -150,50 +154,12 @@ func (m *measured) cell() string {
 	return text
 }
 
-// compared is ours against the first server: rates, processor time for a record, p99; 0 where it means nothing.
-type compared struct{ rate, cpu, p99, durable float64 }
-
-func (t *table) compared(row int) compared {
-	runs := t.rows[row]
-	other, own := runs[0], runs[len(runs)-1]
-	c := compared{rate: own.PerSecond / other.PerSecond, cpu: own.cpuPerMillion() / max(other.cpuPerMillion(), 1e-9)}
-	if len(runs) > 2 {
-		c.durable = own.PerSecond / runs[1].PerSecond
-	}
-	if own.Transactions > 0 {
-		c.p99 = own.Latency.P99 / max(other.Latency.P99, .001)
-	} else if own.What != "produce" && own.Latency != nil && other.Latency != nil {
-		c.rate, c.durable, c.p99 = 0, 0, own.Latency.P99/max(other.Latency.P99, .001)
-	}
-	return c
-}
-
-func (c compared) verdict(g goal) string {
-	switch {
-	case g.p99 > 0:
-		return reached(c.p99 <= g.p99, fmt.Sprintf("p99 ≤ %.1f ×", g.p99))
-	case g.cpu > 0:
-		return reached(c.rate >= g.rate || c.cpu <= g.cpu, fmt.Sprintf("≥ %.1f × or CPU ≤ %.1f ×", g.rate, g.cpu))
-	case g.durable > 0:
-		return reached(c.rate >= g.rate && c.durable >= g.durable, fmt.Sprintf("≥ %.1f ×, and ≥ %.0f × SYNC_FLUSH: %.1f ×", g.rate, g.durable, c.durable))
-	case g.rate > 0:
-		return reached(c.rate >= g.rate, fmt.Sprintf("≥ %.1f ×", g.rate))
-	}
-	return "–"
-}
-
-func reached(yes bool, goal string) string {
-	if yes {
-		return "reached (" + goal + ")"
-	}
-	return "**missed** (" + goal + ")"
-}
-
-func times(ratio float64) string {
-	if ratio == 0 {
+// clientLimit is the rate at which the generator alone would use all CPUs. No server can be faster on this machine.
+func (m *measured) clientLimit() string {
+	if m.paced() {
 		return "–"
 	}
-	return fmt.Sprintf("%.2f ×", ratio)
+	return short(float64(cmp.Or(m.Transactions, m.Records))*float64(runtime.NumCPU())/m.clientCPU.Seconds()) + "/s"
 }
 
 // short writes a rate as people read it.
@@ -209,17 +175,15 @@ func short(n float64) string {
 	return fmt.Sprintf("%.0f", n)
 }
 
-func (c *crowd) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "\n### Many queues on one node of ours\n\n| measurement | result | goal |\n|---|---|---|\n")
+func (c *crowd) markdown() string {
+	var b strings.Builder
+	b.WriteString("### Many queues on one node of ours\n\n| measurement | result |\n|---|---|\n")
 	for i, m := range c.loads {
-		kept, goal := m.PerSecond/c.loads[0].PerSecond, "–"
-		if i > 0 {
-			goal = reached(kept >= .9, fmt.Sprintf("90 %% of ten queues': %.0f %%", 100*kept))
-		}
-		fmt.Fprintf(b, "| produce 1000 B, 64 in a batch, 1 MiB in a request, over %d queues | %s/s, %.1f s CPU/M | %s |\n", queueCounts[i], short(m.PerSecond), m.cpuPerMillion(), goal)
+		fmt.Fprintf(&b, "| produce 1000 B, 64 in a batch, 1 MiB in a request, over %d queues | %s; client's limit %s |\n", queueCounts[i], m.cell(), m.clientLimit())
 	}
-	fmt.Fprintf(b, "| processor of the idle node with all of them | %.1f %% of a core | %s |\n", 100*c.idle, reached(c.idle < .05, "5 %"))
-	fmt.Fprintf(b, "| restart with all of them | %d ms, %d MiB | %s |\n", c.restart.Milliseconds(), c.rss>>20, reached(c.restart <= 2*time.Second, "2 s"))
+	fmt.Fprintf(&b, "| CPU of the idle node with all of them | %.1f %% of a core |\n", 100*c.idle)
+	fmt.Fprintf(&b, "| restart with all of them | %d ms, %d MiB |\n", c.restart.Milliseconds(), c.rss>>20)
+	return b.String()
 }
 
 // machine says what all of it ran on.

@@ -25,6 +25,7 @@ var courses = []course{
 		{name: "1 producer, 100 B", args: []string{"produce", "--size", "100"}},
 		{name: "consume 100 B", args: []string{"consume"}},
 	}},
+	{"kafka-16", []load{{name: "16 producers, 1000 B", args: words("produce --clients 16")}}},
 	{"producers", []load{waiting(1)}},
 	{"producers", []load{waiting(16)}},
 	{"producers", []load{waiting(128)}},
@@ -46,6 +47,18 @@ var courses = []course{
 	{"rocketmq", []load{
 		{name: "RocketMQ: 1024 sends under way, 1000 B", args: []string{"produce", "-p", "rocketmq", "--in-flight", "1024"}},
 		{name: "RocketMQ: pull 1000 B, sent so", args: []string{"consume", "-p", "rocketmq"}},
+	}},
+	{"share", []load{
+		{name: "1 producer, 100 B, batches of 16 KiB", args: words("produce --size 100 --batch 16384")},
+		{name: "share group, 100 B", args: words("lease")},
+	}},
+	{"pop", []load{
+		{name: "RocketMQ: 256 senders that wait, 1000 B", args: words("produce -p rocketmq --clients 4")},
+		{name: "RocketMQ: POP 1000 B", args: words("lease -p rocketmq")},
+	}},
+	{"grpc", []load{
+		{name: "gRPC: 64 senders that wait, 1000 B", args: words("produce -p rocketmq --grpc " + grpcAddress)},
+		{name: "gRPC: receive 1000 B", args: words("lease -p rocketmq --grpc " + grpcAddress)},
 	}},
 	{"delay", []load{
 		{name: "RocketMQ: delayed by 1 s, 2,000/s", args: []string{"delay", "-p", "rocketmq", "--delay", "1s", "--rate", "2000"}},
@@ -78,13 +91,10 @@ func (c *course) run(ctx context.Context, s settings) ([]measured, error) {
 
 // load runs the generator against a node.
 func (s settings) load(ctx context.Context, n *node.Node, l load) (m measured, err error) {
-	v := &server{name: ours, address: n.Kafka, pids: []int{n.PID()}}
-	if slices.Contains(l.args, "rocketmq") {
-		v.address = n.NameServer
-	}
+	v := serverOf(n)
 	args := l.args
-	if args[0] != "consume" && !slices.Contains(args, "--time") {
-		args = append(slices.Clone(args), "--time", s.duration.String())
+	if !slices.Contains(args, "--time") {
+		args = timed(args, s.duration)
 	}
 	if l.cold {
 		if err := node.DropCaches(n.Again().DataDir); err != nil {
@@ -118,7 +128,7 @@ func (s settings) measureCourse(ctx context.Context, c course) error {
 
 // print writes rate, throughput, cost and latency.
 func (m *measured) print(what string) {
-	remark := fmt.Sprintf("%7.1f MB/s   %6.2f µs CPU/record", float64(m.Bytes)/1e6/m.Seconds, m.cpuPerMillion())
+	remark := fmt.Sprintf("%7.1f MB/s   %6.2f µs CPU/record   %4d MiB", float64(m.Bytes)/1e6/m.Seconds, m.cpuPerMillion(), m.rss>>20)
 	if m.Transactions > 0 {
 		remark += fmt.Sprintf("   %.0f transactions/s, and a commit takes", float64(m.Transactions)/m.Seconds)
 	}

@@ -6,26 +6,24 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/duolog/duolog/cmd/duolog/workload"
-	"github.com/duolog/duolog/test/harness/clients"
 	"github.com/duolog/duolog/test/harness/node"
-	"github.com/duolog/duolog/test/harness/peers"
 )
 
 // A server is one that is measured.
 type server struct {
-	name    string
-	address string // by the protocol that is measured
-	dir     string // its files
-	pids    []int  // of its nodes
-	idle    int64  // resident bytes before the first load
-	stop    func() error
+	name                    string
+	kafka, nameServer, grpc string   // addresses, as far as it has them
+	flags                   []string // that the generator needs to connect
+	jvm                     bool
+	dir                     string // its files
+	pids                    []int  // of its nodes
+	stop                    func() error
 }
 
 // cpu is the processor time that its nodes have used.
@@ -54,72 +52,35 @@ func (v *server) resident() (sum int64, err error) {
 
 const ours = "duolog"
 
-func startOurs(ctx context.Context, s settings, protocol workload.Protocol) (*server, error) {
-	dir, err := os.MkdirTemp(s.dir, "node-")
-	if err != nil {
-		return nil, err
-	}
-	n, err := node.Start(ctx, node.Options{Binary: s.binary, DataDir: dir, Args: []string{"--log-level=warn"}})
-	if err != nil {
-		return nil, err
-	}
-	v := &server{name: ours, address: n.Kafka, dir: dir, pids: []int{n.PID()}, stop: n.Stop}
-	if protocol == workload.RocketMQ {
-		v.address = n.NameServer
-	}
-	return v, nil
-}
-
-func startKafka(ctx context.Context, s settings, home *clients.Home) (*server, error) {
-	p, err := peers.StartKafka(ctx, home, s.dir, 0)
-	if err != nil {
-		return nil, err
-	}
-	return &server{name: "Apache Kafka", address: p.Address, dir: filepath.Dir(p.Log), pids: []int{p.PID()}, stop: p.Stop}, nil
-}
-
-func startRocketMQ(ctx context.Context, s settings, home *clients.Home, flush string) (*server, error) {
-	dir := filepath.Join(s.dir, flush)
-	p, err := peers.StartRocketMQ(ctx, home, dir, 0, "flushDiskType="+flush)
-	if err != nil {
-		return nil, err
-	}
-	return &server{name: "RocketMQ " + flush, address: p.NameServer.Address, dir: dir, pids: []int{p.Broker.PID()}, stop: p.Stop}, nil
-}
-
-func startOurCluster(ctx context.Context, s settings) (*server, error) {
-	dir, err := os.MkdirTemp(s.dir, "nodes-")
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := node.StartCluster(ctx, node.Options{Binary: s.binary, DataDir: dir, Args: []string{"--log-level=warn"}}, clusterNodes)
-	if err != nil {
-		return nil, err
-	}
-	v := &server{name: ours, address: nodes[0].Kafka, dir: dir, stop: func() error { return node.StopAll(nodes) }}
+// serverOf is running nodes of ours.
+func serverOf(nodes ...*node.Node) *server {
+	first := nodes[0]
+	v := &server{name: ours, kafka: first.Kafka, nameServer: first.NameServer, grpc: first.GRPC, stop: func() error { return node.StopAll(nodes) }}
 	for _, n := range nodes {
 		v.pids = append(v.pids, n.PID())
 	}
-	return v, nil
+	return v
 }
 
-func startKafkaCluster(ctx context.Context, s settings, home *clients.Home) (*server, error) {
-	nodes, err := peers.StartKafkaCluster(ctx, home, s.dir, clusterNodes)
-	if err != nil {
-		return nil, err
+// command is the generator's command line for a load on this server.
+func (v *server) command(args []string) []string {
+	address := v.kafka
+	if slices.Contains(args, "rocketmq") {
+		address = v.nameServer
 	}
-	v := &server{name: "Apache Kafka", address: nodes[0].Address, dir: filepath.Dir(filepath.Dir(nodes[0].Log)), stop: func() error { return peers.StopAll(nodes) }}
-	for _, n := range nodes {
-		v.pids = append(v.pids, n.PID())
+	args = slices.Concat([]string{"bench"}, args, v.flags, []string{"--bootstrap", address, "--quiet", "-o", "json"})
+	if i := slices.Index(args, grpcAddress); i >= 0 {
+		args[i] = v.grpc
 	}
-	return v, nil
+	return args
 }
 
 // measured is one run of a load against a server.
 type measured struct {
 	workload.Result
-	cpu time.Duration // of the server
-	rss int64         // afterwards
+	cpu       time.Duration // of the server
+	clientCPU time.Duration // of the generator
+	rss       int64         // afterwards
 }
 
 func (m *measured) cpuPerMillion() float64 { return m.cpu.Seconds() / float64(max(m.Records, 1)) * 1e6 }
@@ -133,7 +94,7 @@ func (s settings) bench(ctx context.Context, v *server, args ...string) (measure
 		return measured{}, err
 	}
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, cmp.Or(s.generator, s.binary), append([]string{"bench"}, append(args, "--bootstrap", v.address, "--quiet", "-o", "json")...)...)
+	cmd := exec.CommandContext(ctx, cmp.Or(s.generator, s.binary), v.command(args)...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &stdout, &stderr, node.DieWithParent()
 	if err := cmd.Run(); err != nil {
 		return measured{}, fmt.Errorf("%s: %v: %w: %s", v.name, args, err, &stderr)
@@ -146,7 +107,7 @@ func (s settings) bench(ctx context.Context, v *server, args ...string) (measure
 	if err != nil {
 		return measured{}, err
 	}
-	m.cpu = after - before
+	m.cpu, m.clientCPU = after-before, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
 	m.rss, err = v.resident()
 	return m, err
 }

@@ -5,45 +5,64 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/duolog/duolog/test/harness/clients"
 )
 
 // Versus measures the originals and us.
-func Versus(ctx context.Context, args []string) error {
+func Versus(ctx context.Context, args []string) (err error) {
+	var names []string
+	for _, p := range parts {
+		names = append(names, p.name)
+	}
+	names = append(names, "queues", "limits")
 	var s settings
 	f := s.flags("versus")
-	f.StringVar(&s.document, "document", "docs/benchmarks.md", "the page to write into; empty: only print")
-	f.StringVar(&s.plot, "plot", "docs/benchmarks.svg", "the plot")
-	f.DurationVar(&s.duration, "time", 8*time.Second, "how long each load lasts")
-	f.IntVar(&s.rounds, "rounds", 2, "how often the servers take turns at each load; medians are told")
-	f.StringVar(&s.only, "only", "", "only one part, which is printed and not written: kafka, transactions, rocketmq, cluster or queues")
+	f.StringVar(&s.document, "document", "docs/benchmarks.md", "the page in which each part replaces its section; empty: only print")
+	f.DurationVar(&s.duration, "time", 3*time.Second, "how long each load lasts; a second needs up to 20 GB of disk")
+	f.IntVar(&s.rounds, "rounds", 3, "how often the servers take turns at each load")
+	f.StringVar(&s.only, "only", "", "only these parts, comma separated: "+strings.Join(names, ", "))
 	_ = f.Parse(args) // ends the program if it fails
-	return s.versus(ctx)
-}
-
-func (s settings) versus(ctx context.Context) (err error) {
-	dir, err := os.MkdirTemp(s.dir, "duolog-versus-")
-	if err != nil {
+	if !slices.ContainsFunc(names, s.wants) {
+		return fmt.Errorf("-only %s: the parts are %s", s.only, strings.Join(names, ", "))
+	}
+	if s.home, err = clients.Install(ctx, clients.Servers, s.cache, progress{}); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	s.dir = dir
-	r := &report{settings: s, began: time.Now()}
-	for _, part := range []struct {
-		name string
-		run  func(context.Context, settings, *report) error
-	}{{"kafka", againstKafka}, {"transactions", againstKafkaTransactions}, {"rocketmq", againstRocketMQ}, {"cluster", againstKafkaCluster}, {"queues", ofManyQueues}} {
-		if s.only != "" && s.only != part.name {
+	if s.dir, err = os.MkdirTemp(s.dir, "duolog-versus-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(s.dir)) }()
+	for _, name := range names {
+		if !s.wants(name) {
 			continue
 		}
-		if err := part.run(ctx, s, r); err != nil {
-			fmt.Println("\n" + r.markdown()) // what was measured until then took minutes
-			return fmt.Errorf("%s: %w", part.name, err)
+		text, err := s.section(ctx, name)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if err := s.publish(name, text); err != nil {
+			return err
 		}
 	}
-	if s.only != "" {
-		fmt.Println("\n" + r.markdown())
-		return nil
+	return nil
+}
+
+// section measures one part and returns its text.
+func (s settings) section(ctx context.Context, name string) (string, error) {
+	switch name {
+	case "queues":
+		c, err := s.manyQueues(ctx)
+		return c.markdown(), err
+	case "limits":
+		return s.bareLimits()
 	}
-	return r.write()
+	t, err := s.compare(ctx, parts[slices.IndexFunc(parts, func(p part) bool { return p.name == name })])
+	if err != nil {
+		return "", err
+	}
+	return t.markdown(), nil
 }

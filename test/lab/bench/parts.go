@@ -1,0 +1,116 @@
+package bench
+
+import (
+	"slices"
+	"strings"
+)
+
+// A load is one row of a table.
+type load struct {
+	name string
+	args []string // of duolog bench; grpcAddress stands for the server's
+	fill []string // a run that writes what this load and later ones read
+	cold bool     // the files leave the kernel's cache first
+	half bool     // at half of what the slowest server manages
+	warm bool     // each server does it first until its rate is steady
+}
+
+const grpcAddress = "ADDRESS"
+
+// A part is a section of docs/benchmarks.md: servers that take turns at some loads.
+type part struct {
+	name, title, method string
+	servers             []contender
+	pairs               []pair
+	loads               []load
+}
+
+// A pair is a column of ratios: one server against another, by their places in the part.
+type pair struct {
+	title      string
+	own, other int
+}
+
+// promises compare four servers: the original by default and with fsync, then ours without fsync and by default.
+var promises = []pair{{"neither syncs", 2, 0}, {"both sync", 3, 1}, {"defaults: only duolog syncs", 3, 0}}
+
+// defaults compare three: the original by default, then ours without fsync and by default.
+var defaults = []pair{{"neither syncs", 1, 0}, {"defaults: only duolog syncs", 2, 0}}
+
+var (
+	ourAsync    = contender{ours + ", `flush=async`", ourNodes(1, "--flush=async")}
+	ourSync     = contender{ours, ourNodes(1)}
+	apacheKafka = contender{"Apache Kafka", kafkaNodes(1)}
+)
+
+// clusterNodes is the number of nodes, and of replicas, where clusters are compared.
+const clusterNodes = 3
+
+var words = strings.Fields
+
+var (
+	produceOne   = load{name: "produce 1000 B, 1 producer", args: words("produce --topic large"), warm: true}
+	produceMany  = load{name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16")}
+	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16")}
+	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true}
+	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true}
+)
+
+var parts = []part{
+	{
+		name: "kafka", title: "Kafka's protocol", pairs: promises,
+		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync},
+		loads:   []load{produceOne, endToEnd, consume, {name: "consume 1000 B, in no cache", args: consume.args, cold: true}, produceMany, produceSmall},
+	},
+	{
+		name: "tls", title: "TLS and permissions",
+		method:  "Clients show a certificate, and one of 1,000 rules allows each request.",
+		servers: []contender{{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()}, {ours + ", open", ourNodes(1)}},
+		pairs:   slices.Concat([]pair{{"duolog secured against open", 2, 3}}, defaults),
+		loads:   []load{produceOne, consume},
+	},
+	{
+		name: "transactions", title: "Kafka transactions of 100 records",
+		method:  "Each producer writes to four partitions, commits, waits for the answer and begins again.",
+		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
+		loads: []load{
+			{name: "1000 B, 16 producers", args: words("transactions --clients 16"), warm: true},
+			{name: "1000 B, 1 producer", args: words("transactions")},
+		},
+	},
+	{
+		name: "share", title: "Share groups",
+		method:  "Four members accept what each poll brings, and wait until the broker confirms it.",
+		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
+		loads: []load{
+			{name: "100 B, in batches of 16 KiB", args: words("lease --topic small"), fill: words("produce --topic small --size 100 --batch 16384 --records 4000000"), warm: true},
+			{name: "1000 B, in batches of 16 KiB", args: words("lease --topic large"), fill: words("produce --topic large --batch 16384 --records 1000000")},
+		},
+	},
+	{
+		name: "rocketmq", title: "RocketMQ's protocol", pairs: promises,
+		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync},
+		loads: []load{
+			{name: "send 1000 B, 64 threads that wait", args: words("produce -p rocketmq"), warm: true},
+			{name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"), half: true},
+			{name: "consume 1000 B", args: words("consume -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true},
+			{name: "delayed by 1 s, 500 a second", args: words("delay -p rocketmq --topic delay --rate 500 --delay 1s")},
+		},
+	},
+	{
+		name: "pop", title: "POP and gRPC",
+		method:  "Four consumers take 32 messages at a time and acknowledge each by a request of its own. RocketMQ's CPU and memory are those of broker and proxy.",
+		servers: []contender{{"RocketMQ with its proxy", rocketMQWithProxy}, ourAsync, ourSync}, pairs: defaults,
+		loads: []load{
+			{name: "POP 1000 B", args: words("lease -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true},
+			{name: "gRPC: send 1000 B, 64 threads that wait", args: words("produce -p rocketmq --grpc " + grpcAddress), warm: true},
+			{name: "gRPC: receive 1000 B", args: words("lease -p rocketmq --topic read --grpc " + grpcAddress), warm: true},
+		},
+	},
+	{
+		name: "cluster", title: "Three nodes, three replicas, by Kafka's protocol",
+		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ours, ourNodes(clusterNodes)}},
+		pairs:   []pair{{"defaults: only duolog syncs", 1, 0}},
+		loads:   []load{produceOne, endToEnd, consume, produceMany, produceSmall},
+	},
+}

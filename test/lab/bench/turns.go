@@ -1,0 +1,148 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/duolog/duolog/test/harness/node"
+)
+
+// compare starts a part's servers and lets them take turns at every load.
+func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
+	t = &table{part: p}
+	var servers []*server
+	for _, c := range p.servers {
+		v, failed := s.enter(ctx, c)
+		if failed != nil {
+			return nil, fmt.Errorf("%s: %w", c.name, failed)
+		}
+		defer func() { err = errors.Join(err, v.stop(), os.RemoveAll(v.dir)) }()
+		idle, failed := v.resident()
+		if failed != nil {
+			return nil, failed
+		}
+		servers, t.idle = append(servers, v), append(t.idle, idle)
+	}
+	for i, l := range p.loads {
+		if err := s.prepare(ctx, servers, l); err != nil {
+			return nil, err
+		}
+		args := timed(l.args, s.duration)
+		if l.half {
+			most, err := s.most(ctx, servers, args, t.slowest(i-1))
+			if err != nil {
+				return nil, err
+			}
+			args = append(args, "--rate", fmt.Sprint(int(most/2)))
+		}
+		runs, err := s.takeTurns(ctx, servers, l, args)
+		if err != nil {
+			return nil, err
+		}
+		t.runs = append(t.runs, runs)
+	}
+	return t, nil
+}
+
+// timed is a load's arguments with its time, if it takes one.
+func timed(args []string, d time.Duration) []string {
+	if args[0] == "consume" {
+		return args
+	}
+	return append(slices.Clone(args), "--time", d.String())
+}
+
+// takeTurns returns the runs by server and round. Each round begins with another server.
+func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args []string) ([][]measured, error) {
+	runs := make([][]measured, len(servers))
+	for round := range s.rounds {
+		for turn := range servers {
+			i := (turn + round) % len(servers)
+			if l.cold {
+				if err := node.DropCaches(servers[i].dir); err != nil {
+					return nil, err
+				}
+			}
+			m, err := s.bench(ctx, servers[i], args...)
+			if err != nil {
+				return nil, err
+			}
+			m.log(l.name, servers[i])
+			runs[i] = append(runs[i], m)
+		}
+	}
+	return runs, nil
+}
+
+func (m *measured) log(what string, v *server) {
+	fmt.Printf("%s   %-40s %-32s %9.0f records/s %8.2f µs\n", time.Now().Format("15:04:05"), what, v.name, m.PerSecond, m.cpuPerMillion())
+}
+
+// prepare writes what a load reads, and warms the servers up.
+func (s settings) prepare(ctx context.Context, servers []*server, l load) error {
+	for _, v := range servers {
+		if l.fill != nil {
+			if _, err := s.bench(ctx, v, timed(l.fill, time.Hour)...); err != nil {
+				return err
+			}
+		}
+		if l.warm {
+			if err := s.warmUp(ctx, v, l.args); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+const (
+	warmingTurn  = 3 * time.Second
+	warmingTurns = 40 // at most
+	steadyTurns  = 3  // without a rate that is better by the factor steady
+	steady       = 1.05
+)
+
+// warmUp puts a JVM under a load until its rate rises no more, which may take over a minute. Other servers get one turn. Records that are written are
+// small, because all of them stay on the disk until the end.
+func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
+	if args = timed(args, warmingTurn); args[0] == "produce" || args[0] == "transactions" {
+		args = append(args, "--topic", "warm-up", "--size", "100")
+	}
+	best, since := 0.0, 0
+	for turn := 0; turn == 0 || v.jvm && turn < warmingTurns && since < steadyTurns; turn++ {
+		m, err := s.bench(ctx, v, args...)
+		if err != nil {
+			return err
+		}
+		if since++; m.PerSecond > steady*best {
+			best, since = m.PerSecond, 0
+		}
+		m.log("warming up", v)
+	}
+	return nil
+}
+
+// most is the rate at which the slowest server passes a load on from end to end. Readers share the machine with writers, so it lies
+// far below asked, which is what servers take while nobody reads: at half of that the machine may have nothing left, and then the
+// latency is that of a queue in the generator.
+func (s settings) most(ctx context.Context, servers []*server, args []string, asked float64) (float64, error) {
+	args = append(slices.Clone(args), "--rate", fmt.Sprint(int(asked)))
+	most := asked
+	for _, v := range servers {
+		m, err := s.bench(ctx, v, args...)
+		if err != nil {
+			return 0, err
+		}
+		most = min(most, m.PerSecond)
+	}
+	return most, nil
+}
+
+// progress prints what is being installed.
+type progress struct{}
+
+func (progress) Write(p []byte) (int, error) { return fmt.Print(string(p)) }
