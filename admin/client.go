@@ -239,7 +239,7 @@ func silent(err error) error {
 func whileLeadersChange(ctx context.Context, patience time.Duration, ask func() error) error {
 	for began := time.Now(); ; {
 		err := silent(ask())
-		if !leaderless(err) || time.Since(began) > patience {
+		if !leaderless(err) || err == errNoTopic || time.Since(began) > patience {
 			return err
 		}
 		select {

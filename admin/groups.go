@@ -366,3 +366,24 @@ func (c *Client) Committed(ctx context.Context, group, topic string) (Cursor, er
 	}
 	return at, nil
 }
+
+// Commit sets a group's offsets in a topic. A group that has members is refused: RocketMQ's would overwrite them unnoticed.
+func (c *Client) Commit(ctx context.Context, group, topic string, at Cursor) error {
+	g, _, err := c.group(ctx, group)
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return err
+	}
+	if len(g.Members) > 0 {
+		return conflict("group %q has members, which commit its offsets", group)
+	}
+	known, err := c.topic(ctx, topic)
+	if err != nil {
+		return err
+	}
+	for partition := range at {
+		if _, ok := known.Partitions[partition]; !ok {
+			return notFound("topic %q has no partition %d", topic, partition)
+		}
+	}
+	return c.CommitOffsets(ctx, group, map[string]map[int32]int64{topic: at})
+}

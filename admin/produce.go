@@ -150,19 +150,22 @@ func (p *Producer) send(ctx context.Context, q client.Queue, m *client.Outgoing)
 
 // choose picks a message's queue.
 func (p *Producer) choose(key string, number int32, broker string) (client.Queue, error) {
-	topic := p.queues[0].Topic
+	topic, partitions := p.queues[0].Topic, len(p.queues)+p.queues[0].Offline // a key keeps its partition while a node is away
 	switch {
 	case number >= 0:
 	case key == "":
 		return p.queues[p.Turn%len(p.queues)], nil
 	default:
 		broker = ""
-		number = int32(p.partitioner.ForTopic(topic).Partition(&kgo.Record{Topic: topic, Key: []byte(key)}, len(p.queues)))
+		number = int32(p.partitioner.ForTopic(topic).Partition(&kgo.Record{Topic: topic, Key: []byte(key)}, partitions))
 	}
 	for _, q := range p.queues {
 		if isQueue(&q, number, broker) {
 			return q, nil
 		}
+	}
+	if broker == "" && int(number) < partitions {
+		return client.Queue{}, fmt.Errorf("%w: partition %d of topic %q has no leader", ErrUnavailable, number, topic)
 	}
 	return client.Queue{}, notFound("topic %q has no queue %d, only %d", topic, number, len(p.queues))
 }

@@ -25,3 +25,13 @@ func TestPartitioners(t *testing.T) {
 		}
 	}
 }
+
+func TestKeysKeepTheirPartitionWhileOthersAreOffline(t *testing.T) {
+	p := &Producer{partitioner: partitioners["murmur2"], queues: []client.Queue{{Partition: 0, Offline: 5}, {Partition: 4, Offline: 5}}}
+	if q, err := p.choose("order-0", AllPartitions, ""); err != nil || q.Partition != 4 {
+		t.Errorf("partition %d, %v; want 4", q.Partition, err)
+	}
+	if _, err := p.choose("order-2", AllPartitions, ""); Kind(err) != ErrUnavailable {
+		t.Errorf("a key of an offline partition: %v", err)
+	}
+}

@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -105,7 +106,7 @@ func Await(ctx context.Context, c *client.Client, topic string, at Cursor, wait 
 			all.Go(func() {
 				for range ticks.Every(waiting, retryPause) { // brokers may answer early, or refuse during an election
 					next, err := c.PullBodies(waiting, q, client.PullOptions{Offset: offset, Max: 1, Wait: wait}, func([]byte) {})
-					if err == nil && next != offset {
+					if err == nil && next != offset || errors.Is(err, client.ErrProtocol) { // the node has gone
 						stop()
 					}
 				}

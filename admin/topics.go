@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/protocol/kafka"
@@ -111,11 +113,17 @@ func topicOf(t *kadm.TopicDetail) Topic {
 	return topic
 }
 
+// errNoTopic is what the metadata say. Unlike the same code from a leader that lags, it is not worth asking again.
+var errNoTopic = refused(kerr.UnknownTopicOrPartition, "")
+
 // topic returns one topic as the cluster knows it. An unknown one is not created.
 func (c *Client) topic(ctx context.Context, name string) (kadm.TopicDetail, error) {
 	known, err := c.admin.Metadata(ctx, name)
 	if err != nil {
 		return kadm.TopicDetail{}, err
+	}
+	if errors.Is(known.Topics[name].Err, kerr.UnknownTopicOrPartition) {
+		return kadm.TopicDetail{}, errNoTopic
 	}
 	return known.Topics[name], refused(known.Topics[name].Err, "")
 }
@@ -199,6 +207,9 @@ const (
 // OffsetsAt returns, for each partition of a topic, the offset of the first record at or after a time in ms, or an end of the
 // partition; where no record is so new, the partition's end.
 func (c *Client) OffsetsAt(ctx context.Context, topic string, at int64) (map[int32]int64, error) {
+	if _, err := c.topic(ctx, topic); err == errNoTopic {
+		return nil, err
+	}
 	offsets := map[int32]int64{}
 	err := whileLeadersChange(ctx, changeTimeout, func() error {
 		var listed kadm.ListedOffsets

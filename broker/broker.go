@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -40,9 +41,12 @@ type Broker struct {
 	quotas     quota.Limits           // the same
 	tokens     sync.Map               // Tokens → *tokens.Checker
 
+	failedLogins loglimit.Limit // by HTTP
+
 	lock      io.Closer
 	listeners []*boundListener
 	http      *httpServer
+	api       *API // nil without Options.Web
 	meta      *kraft.Node
 	tls       *peer.TLS // of connections between nodes; nil: they are not secured
 	peers     *peers    // nil where no other node can reach this one
@@ -122,6 +126,11 @@ func (b *Broker) open(ctx context.Context) error {
 		return err
 	}
 	b.warnIfOpen()
+	if b.opts.Web != nil {
+		if b.api, err = newAPI(b); err != nil {
+			return err
+		}
+	}
 	b.serveHTTP()
 	b.noteHTTP()
 	b.disk = newDiskWatch(b.opts, b.now, b.metrics)
@@ -147,6 +156,7 @@ func (b *Broker) open(ctx context.Context) error {
 		return b.oldDirectory(err)
 	}
 	b.meta = meta
+	b.metadata.Store(meta)
 	showStatus(b.metrics, "metadata", meta.Status)
 	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if the metadata quorum has a leader that this node reaches.", func() float64 {
 		if meta.InTouch() {
@@ -210,6 +220,9 @@ func (b *Broker) open(ctx context.Context) error {
 		showTopics(b)
 		showToBoards(b)
 		b.openListeners()
+	}
+	if b.api != nil {
+		b.api.open()
 	}
 	b.health.until(b.shards.unsafe)
 	b.health.ready()
@@ -354,6 +367,9 @@ func (b *Broker) close() error {
 	}
 	if b.shards != nil && b.peers != nil && b.Err() == nil {
 		b.shards.handOver(ctx)
+	}
+	if b.api != nil {
+		b.api.close(ctx)
 	}
 	b.closeListeners(ctx)
 	if b.fronts != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Bounds of the HTTP listener, which serves probes and scrapes.
+// Bounds of the HTTP listener.
 const (
 	maxHTTPConnections = 256
 	maxHTTPStreams     = 8 // requests of one HTTP/2 connection at a time
@@ -183,9 +183,16 @@ func (b *Broker) serveHTTP() {
 	mux.HandleFunc("GET /readyz", b.health.serveReadyz)
 	mux.Handle("GET /metrics", b.permitted(image.DescribeOp, b.metrics.Handler()))
 	mux.HandleFunc("GET /rocketmq/{name}", b.serveNameServers)
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, http.StatusOK, "duolog "+b.opts.Version+": /healthz /readyz /metrics")
-	})
+	if b.api != nil {
+		web := b.opts.Web(b.api)
+		for _, pattern := range []string{"GET /{$}", "GET /assets/", "/api/"} {
+			mux.Handle(pattern, web)
+		}
+	} else {
+		mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+			answer(w, http.StatusOK, "duolog "+b.opts.Version+": /healthz /readyz /metrics")
+		})
+	}
 	mux.Handle("GET "+profiles, b.permitted(image.ClusterAction, b.profiling(pprof.Index)))
 	mux.Handle("GET "+profiles+"profile", b.permitted(image.ClusterAction, b.profiling(pprof.Profile)))
 	mux.Handle("GET "+profiles+"trace", b.permitted(image.ClusterAction, b.profiling(pprof.Trace)))

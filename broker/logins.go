@@ -82,6 +82,9 @@ func (o *Options) validateLogins() error {
 // clearPasswords warns of listeners to which passwords are sent in clear.
 func (o *Options) clearPasswords() (notes []Note) {
 	for _, l := range o.Listeners {
+		if l.Protocol == HTTP && !l.TLS && o.APIAccess == accessLogin && !isThisMachine(l.Host) {
+			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("users of the console send passwords in clear to listener %s: let it speak HTTPS", l.Name)})
+		}
 		if l.SASL && !l.TLS && slices.Contains(split(o.loginsOf(l).Mechanisms), sasl.Plain) {
 			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("clients of listener %s send passwords in clear, by %s without TLS: let it speak %s", l.Name, sasl.Plain, saslTLSWord)})
 		}

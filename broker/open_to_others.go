@@ -11,18 +11,25 @@ func (o *Options) openToOthers() (names []string) {
 		return nil
 	}
 	for _, l := range o.Listeners {
-		known := l.SASL || l.TLS && o.tlsOf(l).ClientAuth == ownCertificate
-		switch l.Protocol {
-		case RocketMQ, NameServer:
-			known = o.Signatures.Required || o.RocketMQTLS.Mode == enforcing && o.RocketMQTLS.ClientAuth == ownCertificate
-		case HTTP, Controller: // the one shows numbers, and the other is for nodes
-			continue
-		}
-		if !known && !isThisMachine(l.Host) {
+		if o.takesAnonymous(l) && !isThisMachine(l.Host) {
 			names = append(names, l.Name)
 		}
 	}
 	return names
+}
+
+// takesAnonymous says whether a listener lets clients read and write who don't show who they are.
+func (o *Options) takesAnonymous(l Listener) bool {
+	known := l.SASL || l.TLS && o.tlsOf(l).ClientAuth == ownCertificate
+	switch l.Protocol {
+	case RocketMQ, NameServer, GRPC:
+		known = o.Signatures.Required || o.RocketMQTLS.Mode == enforcing && o.RocketMQTLS.ClientAuth == ownCertificate
+	case HTTP:
+		return !known && o.APIAccess == accessOpen
+	case Controller:
+		return false
+	}
+	return !known
 }
 
 // isThisMachine says whether nobody but this machine reaches what is bound to a host.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net/http"
 	"strings"
 	"time"
 	"unicode"
@@ -170,7 +171,13 @@ type Options struct {
 	IdleProcessors func() float64
 
 	Profiles bool // serve /debug/pprof/ on HTTP listeners
-	NoHTTP   bool // MergeSettings adds no HTTP listener to Listeners, and takes the default one away
+
+	// Web makes what HTTP listeners serve besides probes and metrics: the HTTP API and the console. They need clients of both protocols, so the
+	// binary hands them in. Nil: there are none.
+	Web       func(*API) http.Handler
+	APIAccess string // local, login, open or off. Default local
+	APIHosts  string // further names by which the API is reached, comma separated
+	NoHTTP    bool   // MergeSettings adds no HTTP listener to Listeners, and takes the default one away
 
 	DrainTimeout time.Duration // how long Close lets connections finish. Default 10 s
 	Version      string
@@ -222,6 +229,7 @@ func (o Options) withDefaults() Options {
 		o.Listeners = DefaultListeners()
 	}
 	o.DataDir = cmp.Or(o.DataDir, "data")
+	o.APIAccess = cmp.Or(o.APIAccess, accessLocal)
 	o.NodeID = cmp.Or(o.NodeID, 1)
 	o.ClusterName = cmp.Or(o.ClusterName, rocketcompat.DefaultClusterName)
 	o.Queues = cmp.Or(o.Queues, o.Partitions, rocketcompat.DefaultOptions().DefaultQueues)

@@ -35,6 +35,8 @@ const (
 
 	serviceClientLists peer.Service = 9  // RocketMQ's clients, as nodes and coordinators list them
 	serviceLeaders     peer.Service = 10 // what leaders of shards do for others (package leader)
+	serviceRelay       peer.Service = 11 // Kafka requests of the HTTP API's callers
+	serviceSurvey      peer.Service = 12 // figures for the HTTP API
 )
 
 // Voter is a node of a new cluster's metadata quorum.

@@ -4,13 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"strings"
 
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/protocol/wire"
 )
 
 // standardAuthorizer is the class of Apache Kafka's that decides by the rules of the metadata, as nodes do.
@@ -79,7 +77,9 @@ func (b *Broker) permitted(o image.Operation, serve http.Handler) http.Handler {
 		if meta := b.metadata.Load(); meta != nil {
 			img = meta.Image()
 		}
-		who, err := httpClient(r)
+		caller, err := b.identify(r)
+		who := caller.client()
+		who.Listener = listenerOf(r).Name
 		if err != nil {
 			answer(w, http.StatusForbidden, err.Error())
 			return
@@ -90,17 +90,4 @@ func (b *Broker) permitted(o image.Operation, serve http.Handler) http.Handler {
 		}
 		serve.ServeHTTP(w, r)
 	})
-}
-
-// httpClient is who sends a request: the one that the client's certificate names.
-func httpClient(r *http.Request) (authorizer.Client, error) {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr) // net/http has written it
-	l := r.Context().Value(cameIn{}).(*boundListener)
-	who := authorizer.Client{Principal: wire.Anonymous, Address: from.Addr(), Listener: l.Name}
-	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
-		return who, nil
-	}
-	var err error
-	who.Principal, err = l.tls.principal(r.TLS.PeerCertificates[0])
-	return who, err
 }

@@ -74,8 +74,15 @@ var sections = []Section{
 			"SSL is Kafka's protocol by TLS, SASL that for clients who log in, and CONTROLLER:SSL secures the connections between nodes.",
 	}, {
 		Name: "http.enable", Static: true, field: denial(func(o *Options) *bool { return &o.NoHTTP }),
-		Doc: "Serve /healthz, /readyz and /metrics. Where listeners names no HTTP listener, the node has one all the same, at 127.0.0.1:8080 or, if another " +
+		Doc: "Serve the console, the HTTP API, /healthz, /readyz and /metrics. Where listeners names no HTTP listener, the node has one all the same, at 127.0.0.1:8080 or, if another " +
 			"program has that port, at any free one. With false it has none.",
+	}, {
+		Name: "http.api.access", Choices: []string{accessLocal, accessLogin, accessOpen, accessOff}, field: text(func(o *Options) *string { return &o.APIAccess }),
+		Doc: "Who may use the console and the HTTP API. local: clients on the node's machine, with a login if all other listeners ask for one. " +
+			"login: everybody who logs in. open: everybody who reaches the port. off: nobody. Permissions hold in each case.",
+	}, {
+		Name: "http.api.hosts", field: text(func(o *Options) *string { return &o.APIHosts }),
+		Doc: "Host names by which the HTTP API is reached without TLS, separated by commas. IP addresses, localhost and the node's advertised hosts need no entry.",
 	}, {
 		Name: "rocketmq.advertised.host", Single: true, field: hostField(func(o *Options) *string { return &o.RocketMQHost }),
 		Doc:     "The host that RocketMQ clients are told, for all of their listeners that advertised.listeners does not name.",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/duolog/duolog/internal/passwords"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kraft/image"
 )
 
 // Signatures are how RocketMQ's clients show who they are: each request is signed with a user's password.
@@ -43,5 +44,5 @@ func (s *Signatures) keys(fs vfs.FS) (*passwords.Keys, error) {
 
 // mustSign says whether clients of a listener have to. Our own tools may come by those for Kafka's clients, which have logins of their own.
 func (o *Options) mustSign(listener string) bool {
-	return o.Signatures.Required && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Name == listener && l.Protocol == Kafka })
+	return o.Signatures.Required && listener != image.APIListener && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Name == listener && l.Protocol == Kafka })
 }

@@ -32,6 +32,7 @@ services:
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9092,ROCKETMQ_HOST://:10911,NAMESRV_HOST://:9876,
         CONTROLLER://:9093,HTTP://:8080
+      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog-1:19092,ROCKETMQ://duolog-1:20911,NAMESRV://duolog-1:19876,
         PLAINTEXT_HOST://127.0.0.1:9092,ROCKETMQ_HOST://127.0.0.1:10911,NAMESRV_HOST://127.0.0.1:9876,
@@ -54,6 +55,7 @@ services:
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9192,ROCKETMQ_HOST://:10921,NAMESRV_HOST://:9877,
         CONTROLLER://:9093,HTTP://:8080
+      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog-2:19092,ROCKETMQ://duolog-2:20911,NAMESRV://duolog-2:19876,
         PLAINTEXT_HOST://127.0.0.1:9192,ROCKETMQ_HOST://127.0.0.1:10921,NAMESRV_HOST://127.0.0.1:9877,
@@ -76,6 +78,7 @@ services:
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9292,ROCKETMQ_HOST://:10931,NAMESRV_HOST://:9878,
         CONTROLLER://:9093,HTTP://:8080
+      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog-3:19092,ROCKETMQ://duolog-3:20911,NAMESRV://duolog-3:19876,
         PLAINTEXT_HOST://127.0.0.1:9292,ROCKETMQ_HOST://127.0.0.1:10931,NAMESRV_HOST://127.0.0.1:9878,

@@ -19,6 +19,7 @@ services:
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9092,ROCKETMQ_HOST://:10911,NAMESRV_HOST://:9876,
         HTTP://:8080
+      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog:19092,ROCKETMQ://duolog:20911,NAMESRV://duolog:19876,
         PLAINTEXT_HOST://127.0.0.1:9092,ROCKETMQ_HOST://127.0.0.1:10911,NAMESRV_HOST://127.0.0.1:9876

@@ -129,6 +129,7 @@ func (x *fetch) delivered() {
 	for i := range x.parts {
 		p := &x.parts[i]
 		if p.records > 0 {
+			x.front.read.Add(int64(p.records))
 			p.place.store.Delivered(p.place.queue, "", p.records, p.bytes)
 		}
 		x.front.followerReads.count(p)

@@ -69,6 +69,7 @@ type Front struct {
 	quotas     *quota.Limits
 
 	followerReads followerReads
+	written, read atomic.Int64    // records
 	declined      metrics.Counter // records that the filters of groups took out
 }
 
@@ -135,3 +136,6 @@ func (f *Front) Serve(c *wire.Conn) error { return f.server.Serve(c) }
 
 // Table is what is served.
 func (f *Front) Table() *kafka.Table { return f.table }
+
+// Records counts what clients have written and read since the start.
+func (f *Front) Records() (written, read int64) { return f.written.Load(), f.read.Load() }

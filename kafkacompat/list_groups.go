@@ -77,17 +77,21 @@ func wants(types []string, kind string) bool {
 	return len(types) == 0 || slices.ContainsFunc(types, func(t string) bool { return strings.EqualFold(t, kind) })
 }
 
-// GroupSizes counts the members of the groups that this node coordinates.
+// Groups lists those that this node coordinates.
+func (f *Front) Groups() (all []group.Listed) {
+	for _, host := range f.groups.all() {
+		if listed, err := host.List(nil); err == nil { // else another node coordinates them
+			all = append(all, listed...)
+		}
+	}
+	return all
+}
+
+// GroupSizes counts their members.
 func (f *Front) GroupSizes() map[string]int {
 	sizes := map[string]int{}
-	for _, host := range f.groups.all() {
-		listed, err := host.List(nil)
-		if err != nil {
-			continue // another node coordinates them
-		}
-		for _, l := range listed {
-			sizes[l.Group] = l.Members + l.Consumers
-		}
+	for _, l := range f.Groups() {
+		sizes[l.Group] = l.Members + l.Consumers
 	}
 	return sizes
 }

@@ -147,6 +147,7 @@ func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Reque
 			return appending{place: place, err: fmt.Errorf("topic %q: %w", place.name, err)}, nil
 		}
 	}
+	f.written.Add(int64(batch.Count()))
 	out := appending{place: place, logTime: settings.LogAppendTime, bytes: len(batch.Batch)}
 	switch {
 	case !batch.IsTransactional():

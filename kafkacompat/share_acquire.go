@@ -222,6 +222,7 @@ func (x *sharing) finish(ctx context.Context, l *lending) {
 	}
 	x.records += len(got.Records)
 	if len(got.Records) > 0 {
+		x.front.read.Add(int64(len(got.Records)))
 		p.place.store.Delivered(p.queue, x.key.Group, len(got.Records), len(p.batches))
 	}
 	l.spent = got.Spent

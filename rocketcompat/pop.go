@@ -377,6 +377,7 @@ func (p *popper) finish(ctx context.Context, at *popping) error {
 	p.found += len(acquired.Records)
 	p.left += acquired.Left
 	if len(got) > 0 {
+		p.front.countDelivered(p.Group, len(got))
 		q.store.Delivered(q.queue, p.Group, len(got), bytes)
 	}
 	at.spent = acquired.Spent

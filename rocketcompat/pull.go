@@ -164,6 +164,7 @@ func (f *Front) Pull(ctx context.Context, p *Pull) (Pulled, error) {
 		pulled.Waited = time.Since(began)
 	}
 	if err == nil && pulled.Messages > 0 {
+		f.countDelivered(p.Group, pulled.Messages)
 		pull.store.Delivered(pull.queue, p.Group, pulled.Messages, pulled.Bytes)
 	}
 	return pulled, err

@@ -248,6 +248,7 @@ func (s *Sending) stored(ctx context.Context) (Sent, error) {
 	if err != nil {
 		return Sent{}, err
 	}
+	s.front.traffic.sent.Add(int64(len(s.send.Items)))
 	sent := Sent{
 		MessageID: messageIDs(s.host, appended.Position, len(s.send.Items)), QueueID: s.queueID,
 		QueueOffset: int64(appended.BaseOffset), TransactionID: s.batch.uniqueID,

@@ -12,7 +12,9 @@ import (
 // traffic has the rates at which messages are written and read. Every ten seconds it samples the ends of queues and the committed offsets of groups,
 // so Kafka clients count, too.
 type traffic struct {
-	mu    sync.Mutex // guards all
+	sent, delivered atomic.Int64 // messages of RocketMQ's clients
+
+	mu    sync.Mutex // guards the rest
 	rates *rates[flow]
 	// The totals of messages written and read at the start of today and of yesterday, or at the first sample, for tools that show what came today.
 	today, yesterday map[image.ShardID][2]int64

@@ -81,6 +81,13 @@ func (s *Store) PreparedMessages(after message.Position, limit int) []PreparedMe
 	return out
 }
 
+// PreparedCount is how many transactional messages wait.
+func (s *Store) PreparedCount() int {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	return s.machine.state.Prepared.Len()
+}
+
 // ReadPrepared reads the batch of a transactional message that waits. Its BaseOffset is -1.
 func (s *Store) ReadPrepared(h PreparedMessage) (Found, error) {
 	v, err := s.machine.view(h.Key)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"slices"
 	"sync"
@@ -14,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/console"
+	"github.com/duolog/duolog/httpapi"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -60,6 +63,7 @@ places. duolog config explain KEY says what a setting means.`,
 
 // serve runs a node until ctx ends or the node fails, and takes changes of its settings file, if it has one that can be read again.
 func serve(ctx context.Context, options broker.Options, file *settingsFile, began time.Time, stdout writer) error {
+	options.Web = web
 	node, err := broker.Open(ctx, options)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -90,6 +94,14 @@ func serve(ctx context.Context, options broker.Options, file *settingsFile, bega
 	return node.Close()
 }
 
+// web serves the HTTP API and the console.
+func web(node *broker.API) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/api/", httpapi.New(node))
+	mux.Handle("/", console.Handler())
+	return mux
+}
+
 // closeAfter closes a node because of err, and reports err.
 func closeAfter(node *broker.Broker, err error) error {
 	if closing := node.Close(); closing != nil {
@@ -101,6 +113,9 @@ func closeAfter(node *broker.Broker, err error) error {
 // announce prints the start-up table, and last the line that says "ready" and names every bound address, which tools
 // wait for.
 func announce(w writer, node *broker.Broker, took time.Duration) error {
+	if url := node.ConsoleURL(); url != "" {
+		fmt.Fprintln(w, "console", url)
+	}
 	fmt.Fprintf(w, "duolog %s, node %d of cluster %s, data in %s\n", version, node.NodeID(), node.ClusterID(), node.DataDir())
 	table := newTable(w, "LISTENER", "SPEAKS", "BOUND", "CLIENTS ARE TOLD")
 	ready, vip := fmt.Sprintf("ready in %d ms", took.Milliseconds()), node.VIPAddresses()
@@ -186,9 +201,9 @@ func speaks(a broker.Address) string {
 		return "RocketMQ by gRPC"
 	case broker.HTTP:
 		if a.TLS {
-			return "HTTPS: /healthz /readyz /metrics"
+			return "HTTPS: /healthz /readyz /metrics /api"
 		}
-		return "HTTP: /healthz /readyz /metrics"
+		return "HTTP: /healthz /readyz /metrics /api"
 	}
 	return string(a.Protocol)
 }

@@ -85,7 +85,26 @@ func (n *Node) Listener(name string) (Listener, bool) {
 			return l, true
 		}
 	}
+	if name == APIListener && n.Role != ControllerRole {
+		return n.apiListener(), true
+	}
 	return Listener{}, false
+}
+
+// APIListener names the listener by which the HTTP API reaches the fronts. It exists in memory only, on every node that serves clients, and is
+// not registered. Its host is APIHost and the node's id.
+const (
+	APIListener = "HTTP API"
+	APIHost     = "node-"
+)
+
+// apiListener has the port of RocketMQ's clients, because offset message ids contain it.
+func (n *Node) apiListener() Listener {
+	api := Listener{Name: APIListener, Protocol: "PLAINTEXT", Host: APIHost + strconv.Itoa(int(n.ID)), Port: 1}
+	if i := slices.IndexFunc(n.Listeners, func(l Listener) bool { return l.Protocol == "ROCKETMQ" }); i >= 0 {
+		api.Port = n.Listeners[i].Port
+	}
+	return api
 }
 
 // shardMark stands between a listener's name and the number of the shard that its port is for.

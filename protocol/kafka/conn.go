@@ -89,6 +89,16 @@ func (c *Conn) Software() (name, version string) {
 	return c.software.name, c.software.version
 }
 
+// ClientID is that of the latest request that named one.
+func (c *Conn) ClientID() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.clientID == nil {
+		return ""
+	}
+	return *c.clientID
+}
+
 func (c *Conn) softwareNow() software {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -55,7 +55,11 @@ func newConn(l *Listener, socket net.Conn) *Conn {
 }
 
 // Describe says who the client is, for the line of the log about a connection that is cut. The handler calls it, at most once.
-func (c *Conn) Describe(who fmt.Stringer) { c.who = who }
+func (c *Conn) Describe(who fmt.Stringer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.who = who
+}
 
 // Who is what Describe was told, nil before.
 func (c *Conn) Who() fmt.Stringer { return c.who }
@@ -70,7 +74,18 @@ const Anonymous = "User:ANONYMOUS"
 func (c *Conn) Principal() string { return c.principal }
 
 // SetPrincipal is for handlers that let clients log in. They call it on the goroutine that reads requests.
-func (c *Conn) SetPrincipal(principal string) { c.principal = principal }
+func (c *Conn) SetPrincipal(principal string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.principal = principal
+}
+
+// Identity is Principal and Who for other goroutines than the handler's.
+func (c *Conn) Identity() (principal string, who fmt.Stringer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.principal, c.who
+}
 
 // Go runs f, which answers a request, on a goroutine. The handler must not return before f has.
 func (c *Conn) Go(f func()) { c.listener.workers.run(f) }

@@ -97,6 +97,13 @@ func (l *Listener) Connections() int {
 	return len(l.conns)
 }
 
+// Conns lists the open connections.
+func (l *Listener) Conns() []*Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.snapshot()
+}
+
 // Serve accepts connections and runs handle for each, until Close. It returns nil after Close, else what broke the
 // socket. Short-lived accept errors (out of file descriptors) are logged and waited out.
 func (l *Listener) Serve(handle Handler) error {
@@ -113,7 +120,7 @@ func (l *Listener) Serve(handle Handler) error {
 		switch {
 		case err == nil:
 			wait = 0
-			l.admit(socket, handle)
+			l.Admit(socket, handle)
 		case l.isClosed():
 			return nil
 		case errors.Is(err, net.ErrClosed):
@@ -135,8 +142,8 @@ func (l *Listener) isClosed() bool {
 	return l.closed
 }
 
-// admit counts a connection in and starts its handler, or refuses it.
-func (l *Listener) admit(socket net.Conn, handle Handler) {
+// Admit counts a connection in and starts its handler, or refuses it. The connection need not come from the socket.
+func (l *Listener) Admit(socket net.Conn, handle Handler) {
 	c := newConn(l, socket)
 	if reason := l.register(c); reason != "" {
 		l.count.refused.Inc()

@@ -61,7 +61,7 @@ func (c *Conn) secure() error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrHandshake, err)
 		}
-		c.principal = principal
+		c.SetPrincipal(principal)
 	}
 	c.stream, c.in = secured, newInput(secured)
 	return nil

@@ -18,6 +18,7 @@ type Queue struct {
 	Topic, Broker string
 	Number        int32 // among those of the broker
 	Partition     int32 // its number in the whole topic, as Kafka's clients have it; Number where a broker tells none
+	Offline       int   // partitions of the topic that the route leaves out, because they have no leader
 	address       string
 }
 
@@ -75,6 +76,12 @@ func (c *Client) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	for _, b := range route.BrokerDatas {
 		addresses[b.BrokerName] = b.BrokerAddrs["0"]
 	}
+	offline := 0
+	for broker, numbers := range partitions {
+		if _, routed := addresses[broker]; !routed {
+			offline += len(numbers)
+		}
+	}
 	var queues []Queue
 	for _, q := range route.QueueDatas {
 		for n := range q.ReadQueueNums {
@@ -82,7 +89,7 @@ func (c *Client) Queues(ctx context.Context, topic string) ([]Queue, error) {
 			if on := partitions[q.BrokerName]; int(n) < len(on) {
 				partition = on[n]
 			}
-			queues = append(queues, Queue{topic, q.BrokerName, n, partition, addresses[q.BrokerName]})
+			queues = append(queues, Queue{topic, q.BrokerName, n, partition, offline, addresses[q.BrokerName]})
 		}
 	}
 	slices.SortFunc(queues, func(a, b Queue) int {

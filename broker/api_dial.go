@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/peer"
+	"github.com/duolog/duolog/protocol/wire"
+)
+
+// The HTTP API is a client of the fronts, on connections in memory that carry the caller's principal and address. So the fronts decide
+// permissions, apply quotas and write the audit log as for any other client.
+
+const (
+	// relayTimeout is longer than any verb waits.
+	relayTimeout = time.Minute
+	// maxRelayed bounds a request to another node, and its answer.
+	maxRelayed = 32 << 20
+)
+
+// Address is what Dial takes for this node. The fronts name those of the others.
+func (a *API) Address() string { return fmt.Sprint(image.APIHost, a.b.id(), ":1") }
+
+// Dial connects a caller to a node, as to a listener for Kafka's clients. Only this node takes the preface of tools.
+func (a *API) Dial(c Caller, address string) (net.Conn, error) {
+	var id image.NodeID
+	if _, err := fmt.Sscanf(address, image.APIHost+"%d:", &id); err != nil {
+		return nil, fmt.Errorf("%q is no address of listener %s", address, image.APIListener)
+	}
+	if id == a.b.id() {
+		return a.connect(c), nil
+	}
+	if a.b.peers == nil {
+		return nil, fmt.Errorf("node %d %w", id, ErrNotFound)
+	}
+	if err := a.b.peers.mesh.Reached(int32(id)); err != nil {
+		return nil, &net.OpError{Op: "dial", Net: address, Err: err}
+	}
+	near, far := net.Pipe()
+	go a.relay(c, id, far)
+	return near, nil
+}
+
+func (a *API) connect(c Caller) net.Conn {
+	near, far := net.Pipe()
+	a.listener.Admit(&callerConn{far, c}, func(conn *wire.Conn) error {
+		conn.SetPrincipal(c.Principal)
+		if err := a.b.fronts.kafkaOrTools(conn); !errors.Is(err, io.ErrClosedPipe) {
+			return err
+		}
+		return io.EOF
+	})
+	return near
+}
+
+// relayed is a Kafka request for another node. Nodes believe each other who the caller is, as with forwarded RocketMQ requests.
+type relayed struct {
+	Caller Caller
+	Frame  []byte
+}
+
+// relay passes the requests of a connection to another node until either side ends.
+func (a *API) relay(c Caller, to image.NodeID, conn net.Conn) {
+	defer func() { _ = conn.Close() }() // which tells the client to try again
+	ctx, cancel := context.WithTimeout(a.b.ctx, relayTimeout)
+	defer cancel()
+	for {
+		frame, err := readFrame(conn)
+		if err == nil {
+			frame, err = json.Marshal(relayed{c, frame})
+		}
+		if err == nil {
+			frame, err = a.b.peers.mesh.Call(ctx, int32(to), serviceRelay, true, frame)
+		}
+		if err == nil {
+			_, err = conn.Write(frame)
+		}
+		if err != nil {
+			return
+		}
+	}
+}
+
+func (a *API) answerRelay(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+	var r relayed
+	if err := json.Unmarshal(body, &r); err != nil || !a.b.serves() {
+		return nil, cmp.Or(err, ErrNotReady)
+	}
+	conn := a.connect(r.Caller)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // a pipe always closes
+	if _, err := conn.Write(r.Frame); err != nil {
+		return nil, err
+	}
+	return readFrame(conn)
+}
+
+// readFrame returns a frame with its length.
+func readFrame(from io.Reader) ([]byte, error) {
+	frame := make([]byte, 4)
+	if _, err := io.ReadFull(from, frame); err != nil {
+		return nil, err
+	}
+	size := binary.BigEndian.Uint32(frame)
+	if size > maxRelayed {
+		return nil, fmt.Errorf("a frame of %d bytes is not passed between nodes, the limit is %d", size, maxRelayed)
+	}
+	frame = append(frame, make([]byte, size)...)
+	_, err := io.ReadFull(from, frame[4:])
+	return frame, err
+}
+
+// callerConn is the node's end of a pipe. It has the addresses of the caller's HTTP connection.
+type callerConn struct {
+	net.Conn
+	caller Caller
+}
+
+func (c *callerConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.caller.Remote) }
+func (c *callerConn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.caller.Local) }
+
+// Write fails as a socket does whose client has gone, which is not worth a line of the log.
+func (c *callerConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if errors.Is(err, io.ErrClosedPipe) {
+		err = net.ErrClosed
+	}
+	return n, err
+}
+
+// noSocket belongs to a listener that is handed its connections.
+type noSocket struct{}
+
+func (noSocket) Accept() (net.Conn, error) { return nil, net.ErrClosed }
+func (noSocket) Close() error              { return nil }
+func (noSocket) Addr() net.Addr            { return &net.TCPAddr{} }

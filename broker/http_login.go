@@ -1,0 +1,150 @@
+package broker
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/kraft/authorizer"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/wire"
+)
+
+// Caller is who sends an HTTP request.
+type Caller struct {
+	Principal     string
+	Remote, Local netip.AddrPort
+}
+
+func (c Caller) client() authorizer.Client {
+	return authorizer.Client{Principal: c.Principal, Address: c.Remote.Addr(), Listener: image.APIListener}
+}
+
+// Login is a password or a token that was accepted.
+type Login struct {
+	Principal string
+	ends      time.Time
+	user      string            // of a password
+	password  [sha256.Size]byte // see passwordOf
+}
+
+// maxLogin is how long a login holds at most.
+const maxLogin = 12 * time.Hour
+
+func listenerOf(r *http.Request) *boundListener { return r.Context().Value(cameIn{}).(*boundListener) }
+
+func anonymous(r *http.Request) Caller {
+	parse := func(address string) netip.AddrPort {
+		a, _ := netip.ParseAddrPort(address) // net/http has written it
+		return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
+	}
+	return Caller{wire.Anonymous, parse(r.RemoteAddr), parse(fmt.Sprint(r.Context().Value(http.LocalAddrContextKey)))}
+}
+
+// identify goes by the Authorization header, else by the client's certificate.
+func (b *Broker) identify(r *http.Request) (c Caller, err error) {
+	c = anonymous(r)
+	if header := r.Header.Get("Authorization"); header != "" {
+		user, password, _ := r.BasicAuth()
+		scheme, token, _ := strings.Cut(header, " ")
+		if !strings.EqualFold(scheme, "Bearer") {
+			token = ""
+		}
+		login, err := b.logIn(r, user, password, token)
+		c.Principal = login.Principal
+		return c, err
+	}
+	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
+		if c.Principal, err = listenerOf(r).tls.principal(r.TLS.PeerCertificates[0]); err != nil {
+			return c, fmt.Errorf("%w: %w", ErrLoginFailed, err)
+		}
+	}
+	return c, nil
+}
+
+// LogIn checks a token or, without one, a user's password.
+func (a *API) LogIn(r *http.Request, user, password, token string) (Login, error) {
+	return a.b.logIn(r, user, password, token)
+}
+
+// Holds says whether a login is still good. It ends with its time, its token, its user and its password.
+func (a *API) Holds(l *Login) bool {
+	return time.Now().Before(l.ends) && (l.user == "" || a.b.passwordOf(l.user) == l.password)
+}
+
+// logIn tells the log why a login fails, and the client only that it does.
+func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, err error) {
+	o := b.now()
+	l.ends = time.Now().Add(min(cmp.Or(max(o.Logins.Session, 0), maxLogin), maxLogin))
+	if token == "" {
+		l.user, l.password = user, b.passwordOf(user)
+		err = b.checkPassword(o, user, password)
+	} else {
+		var ends time.Time
+		if user, ends, err = b.checkToken(o, token); ends.Before(l.ends) {
+			l.ends = ends
+		}
+	}
+	if err == nil {
+		l.Principal = "User:" + user
+		return l, nil
+	}
+	if skipped, ok := b.failedLogins.Allow(time.Now()); ok {
+		b.log.Warn("a login by HTTP has failed", "client", r.RemoteAddr, "reason", err, "failed_since_last_line", skipped)
+	}
+	select {
+	case <-time.After(o.Logins.Delay):
+	case <-r.Context().Done():
+	}
+	return Login{}, fmt.Errorf("%w: the user, the password or the token is not accepted", ErrLoginFailed)
+}
+
+func (b *Broker) checkPassword(o *Options, user, password string) error {
+	if !o.takesPasswords() {
+		return errors.New("all other listeners ask for a certificate or a token; http.api.access=login takes passwords all the same")
+	}
+	_, err := sasl.Begin(sasl.Plain, b.credential).Next([]byte("\x00" + user + "\x00" + password))
+	return err
+}
+
+// takesPasswords is false where a password would be a weaker way in than any other listener has, unless the operator has opened the API.
+func (o *Options) takesPasswords() bool {
+	return o.APIAccess == accessLogin || o.APIAccess == accessOpen || slices.ContainsFunc(o.Listeners, func(l Listener) bool {
+		return o.takesAnonymous(l) || l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer || l.forRocketMQ() && o.Signatures.Required
+	})
+}
+
+// checkToken takes the tokens that any listener takes.
+func (b *Broker) checkToken(o *Options, token string) (user string, ends time.Time, err error) {
+	err = errors.New("no listener takes tokens (sasl.enabled.mechanisms)")
+	for _, l := range o.Listeners {
+		if with := o.loginsOf(l); err != nil && l.SASL && slices.Contains(split(with.Mechanisms), sasl.OAuthBearer) {
+			user, ends, err = b.checker(with.Tokens)(token)
+		}
+	}
+	return user, ends, err
+}
+
+func (b *Broker) credential(user string, m scram.Mechanism) (scram.Credential, bool) {
+	if meta := b.metadata.Load(); meta != nil {
+		if known, ok := meta.Image().User(user); ok {
+			return known.Credential(m)
+		}
+	}
+	return scram.Credential{}, false
+}
+
+// passwordOf is a fingerprint that changes with a user's password.
+func (b *Broker) passwordOf(user string) [sha256.Size]byte {
+	short, _ := b.credential(user, scram.SHA256)
+	long, _ := b.credential(user, scram.SHA512)
+	return sha256.Sum256(slices.Concat([]byte(short.StoredKey), []byte(long.StoredKey)))
+}

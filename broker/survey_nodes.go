@@ -1,0 +1,113 @@
+package broker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/duolog/duolog/kraft/image"
+)
+
+// NodeFigures say how a node is.
+type NodeFigures struct {
+	ID                       int32
+	Version, DataDir         string
+	DiskFree, DiskTotal      int64
+	DiskFull, DiskNearlyFull bool
+	DiskDaysLeft             float64 // 0: the logs don't grow
+	Clients                  int
+	Delayed, HalfMessages    int64
+	Rates                    []Rate
+}
+
+// Rate is how many messages a second clients wrote and read.
+type Rate struct {
+	Time        int64   `json:"time"` // ms, a multiple of sampleInterval: so the rates of nodes add up
+	KafkaIn     float64 `json:"kafkaIn"`
+	KafkaOut    float64 `json:"kafkaOut"`
+	RocketMQIn  float64 `json:"rocketmqIn"`
+	RocketMQOut float64 `json:"rocketmqOut"`
+}
+
+// Nodes returns the figures of those that answer.
+func (a *API) Nodes(ctx context.Context, c Caller) ([]NodeFigures, error) {
+	if err := a.mayOnCluster(c, image.DescribeOp); err != nil {
+		return nil, err
+	}
+	return a.survey(ctx, question{Nodes: true}).Nodes, nil
+}
+
+func (a *API) nodeFigures() NodeFigures {
+	b, o := a.b, a.b.now()
+	n := NodeFigures{ID: b.NodeID(), Version: b.opts.Version, DiskFull: b.disk.full() != nil}
+	n.DataDir, n.DiskFree, n.DiskTotal = node{b}.DataDir()
+	n.DiskNearlyFull = n.DiskTotal > 0 && 100-int(n.DiskFree*100/n.DiskTotal) >= o.cleaning()
+	for _, l := range a.clientListeners() {
+		n.Clients += l.wire.Connections()
+	}
+	for _, store := range a.led() {
+		n.Delayed, n.HalfMessages = n.Delayed+store.Pending(), n.HalfMessages+int64(store.PreparedCount())
+	}
+	var growth float64
+	if n.Rates, growth = a.history.rates(); growth > 0 {
+		usable := n.DiskFree - n.DiskTotal/100*int64(100-o.DiskWatermark)
+		n.DiskDaysLeft = float64(max(usable, 0)) / growth / (24 * time.Hour).Seconds()
+	}
+	return n
+}
+
+const (
+	sampleInterval = 5 * time.Second
+	keptSamples    = 121 // ten minutes
+)
+
+// history has the latest samples of a node's counters.
+type history struct {
+	mu      sync.Mutex
+	samples []sample
+}
+
+type sample struct {
+	at                                               time.Time
+	kafkaIn, kafkaOut, rocketIn, rocketOut, logBytes int64
+}
+
+// sample fills the history until ctx ends. All nodes do so at the same times of the clock.
+func (a *API) sample(ctx context.Context) {
+	for {
+		s := sample{at: time.Now()}
+		s.kafkaIn, s.kafkaOut = a.b.fronts.groups.Records()
+		s.rocketIn, s.rocketOut = a.b.fronts.rocket.Messages()
+		for _, store := range *a.b.shards.open.Load() {
+			s.logBytes += store.LogBytes()
+		}
+		a.history.add(s)
+		select {
+		case <-time.After(time.Until(s.at.Round(sampleInterval).Add(sampleInterval))):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (h *history) add(s sample) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.samples = append(h.samples[max(len(h.samples)+1-keptSamples, 0):], s)
+}
+
+// rates also says by how many bytes a second the logs have grown.
+func (h *history) rates() (all []Rate, growth float64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := 1; i < len(h.samples); i++ {
+		first, from, to := h.samples[0], h.samples[i-1], h.samples[i]
+		rate := func(n int64) float64 { return float64(n) / to.at.Sub(from.at).Seconds() }
+		all = append(all, Rate{
+			to.at.Round(sampleInterval).UnixMilli(),
+			rate(to.kafkaIn - from.kafkaIn), rate(to.kafkaOut - from.kafkaOut), rate(to.rocketIn - from.rocketIn), rate(to.rocketOut - from.rocketOut),
+		})
+		growth = float64(to.logBytes-first.logBytes) / to.at.Sub(first.at).Seconds()
+	}
+	return all, growth
+}

@@ -1,0 +1,77 @@
+package broker
+
+import (
+	"strings"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// TopicFigures sum up partitions of a topic.
+type TopicFigures struct {
+	Name           string
+	Records, Bytes int64   `json:",omitempty"`
+	Delayed        int64   `json:",omitempty"` // batches that wait for their time
+	Last           int64   `json:",omitempty"` // of dead letters: when the latest was stored, in ms
+	Rate           float64 `json:",omitempty"`
+}
+
+// Topics returns the figures of the topics that a caller may describe, by name, and the nodes that did not answer. Empty topics have none.
+func (a *API) Topics(c Caller) (all map[string]TopicFigures, silent []int32) {
+	found, img := a.keptSurvey(&a.surveys.topics, question{Topics: true}), a.Image()
+	all = make(map[string]TopicFigures, len(found.Topics))
+	for _, t := range found.Topics {
+		if sum := all[t.Name]; a.SeesTopic(c, img, t.Name) {
+			all[t.Name] = TopicFigures{t.Name, sum.Records + t.Records, sum.Bytes + t.Bytes, sum.Delayed + t.Delayed, max(sum.Last, t.Last), sum.Rate + t.Rate}
+		}
+	}
+	return all, found.silent
+}
+
+// SeesTopic says whether a list may show a caller a topic. Those of retries and dead letters belong to their group.
+func (a *API) SeesTopic(c Caller, img *image.Image, name string) bool {
+	for _, prefix := range []string{image.RetryPrefix, image.DeadLetterPrefix} {
+		if group, ok := strings.CutPrefix(name, prefix); ok {
+			return a.sees(c, img, image.GroupResource, group)
+		}
+	}
+	return a.sees(c, img, image.TopicResource, name)
+}
+
+func (a *API) topicFigures() (all []TopicFigures) {
+	led, delayed := a.led(), map[message.TopicID]int64{}
+	for _, store := range led {
+		store.EachSize(func(s rocketcore.Size) {
+			if s.Delayed > 0 {
+				delayed[s.Queue.Topic] += s.Delayed
+			}
+		})
+	}
+	for t := range a.Image().Topics() {
+		sum := TopicFigures{Name: t.Name, Delayed: delayed[message.TopicID(t.ID)]}
+		for shard, store := range led {
+			sum.Rate += a.b.fronts.rocket.WriteRate(shard, t.ID)
+			for _, number := range t.OnShard(shard) {
+				sum.add(store, queue(t, int(number)))
+			}
+		}
+		if sum != (TopicFigures{Name: t.Name}) {
+			all = append(all, sum)
+		}
+	}
+	return all
+}
+
+func (t *TopicFigures) add(store *rocketcore.Store, q message.Queue) {
+	b, err := store.Bounds(q)
+	if err != nil || b.End == b.Start {
+		return // it was deleted meanwhile, or is empty
+	}
+	t.Records, t.Bytes = t.Records+int64(b.End-b.Start), t.Bytes+b.Bytes
+	if strings.HasPrefix(t.Name, image.DeadLetterPrefix) {
+		if at, ok, err := store.StoredAt(q, b.End-1); err == nil && ok {
+			t.Last = max(t.Last, at)
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package httpapi
+
+import (
+	"net/netip"
+
+	"github.com/duolog/duolog/broker"
+)
+
+func listClients(c *call, in paging) (page[broker.Client], error) {
+	all, silent, err := c.node.Clients(c.ctx, c.caller)
+	if err != nil {
+		return page[broker.Client]{}, err
+	}
+	name := func(r broker.Client) string {
+		return r.ClientID + " " + r.Address + " " + r.Principal + " " + r.Software
+	}
+	return pageOf(in, all, silent, name, orders[broker.Client]{
+		"address": by(func(r broker.Client) string { return r.Address }),
+		"since":   by(func(r broker.Client) int64 { return r.Since }),
+	})
+}
+
+type ofClient struct {
+	Node    int32  `query:"node,required"`
+	Address string `query:"address,required"`
+}
+
+func disconnectClient(c *call, in ofClient) (none, error) {
+	address, err := netip.ParseAddrPort(in.Address)
+	if err != nil {
+		return none{}, invalid("address is %.100q, must be an IP address with a port", in.Address)
+	}
+	return none{}, c.node.Disconnect(c.ctx, c.caller, in.Node, address)
+}

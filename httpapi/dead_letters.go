@@ -1,0 +1,86 @@
+package httpapi
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+type deadLetterRow struct {
+	Group      string `json:"group"`
+	Messages   int64  `json:"messages"`
+	Last       int64  `json:"last,omitempty"`
+	Retries    int64  `json:"retries"`
+	Topic      string `json:"topic,omitempty"`
+	RetryTopic string `json:"retryTopic,omitempty"`
+}
+
+func listDeadLetterGroups(c *call, in paging) (page[deadLetterRow], error) {
+	topics, silent := c.node.Topics(c.caller)
+	groups, _ := c.node.Groups(c.caller)
+	// The retry topics of a group that pops have longer names, so their readers tell whose they are.
+	owners, unread := map[string]string{}, map[string]int64{}
+	for _, g := range groups {
+		for _, l := range g.Lags {
+			if rest, ok := strings.CutPrefix(l.Topic, image.RetryPrefix); ok && strings.HasPrefix(rest, g.Name) {
+				owners[l.Topic], unread[l.Topic] = g.Name, l.Records
+			}
+		}
+	}
+	byGroup := map[string]deadLetterRow{}
+	for name, t := range topics {
+		if group, ok := strings.CutPrefix(name, image.DeadLetterPrefix); ok {
+			row := byGroup[group]
+			row.Group, row.Topic, row.Messages, row.Last = group, name, t.Records, t.Last
+			byGroup[group] = row
+		}
+		if group, ok := strings.CutPrefix(name, image.RetryPrefix); ok {
+			if owner, ok := owners[name]; ok {
+				group, t.Records = owner, unread[name]
+			}
+			row := byGroup[group]
+			row.Group, row.RetryTopic, row.Retries = group, max(row.RetryTopic, name), row.Retries+t.Delayed+t.Records
+			byGroup[group] = row
+		}
+	}
+	rows := slices.DeleteFunc(slices.Collect(maps.Values(byGroup)), func(r deadLetterRow) bool { return r.Messages+r.Retries == 0 })
+	return pageOf(in, rows, silent, func(r deadLetterRow) string { return r.Group }, orders[deadLetterRow]{
+		"messages": by(func(r deadLetterRow) int64 { return r.Messages }),
+		"retries":  by(func(r deadLetterRow) int64 { return r.Retries }),
+		"last":     by(func(r deadLetterRow) int64 { return r.Last }),
+	})
+}
+
+type redrive struct {
+	Places []string `json:"places,omitempty"`
+	To     string   `json:"to,omitempty"`
+}
+
+type resent struct {
+	Resent int `json:"resent"`
+}
+
+func resendDeadLetters(c *call, r *client.Client, in toGroup[redrive]) (resent, error) {
+	if in.Body.Places != nil && len(in.Body.Places) == 0 {
+		return resent{}, invalid("places is empty; leave it out to resend all")
+	}
+	// This may take long, and what is interrupted would be sent twice: it goes on while the caller waits.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{}) // respond sets the next one
+	n, _, err := admin.ResendDeadLetters(c.r.Context(), r, in.Group, c.rocketName(in.Body.To), in.Body.Places)
+	return resent{n}, err
+}
+
+type purged struct {
+	Purged int64 `json:"purged"`
+}
+
+func purgeDeadLetters(c *call, r *client.Client, in ofGroup) (purged, error) {
+	n, err := admin.PurgeDeadLetters(c.ctx, r, in.Group)
+	return purged{n}, err
+}

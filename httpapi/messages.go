@@ -1,0 +1,228 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// One request scans about so much at most.
+const (
+	maxScannedRecords = 50_000
+	maxScannedBytes   = 16 << 20
+)
+
+type messagesQuery struct {
+	ofTopic
+	limited
+	From         string    `query:"from"`
+	Offset       *int64    `query:"offset"`
+	Time         time.Time `query:"time"`
+	After        string    `query:"after"`
+	Before       string    `query:"before"`
+	Group        string    `query:"group"`
+	Key          string    `query:"key"`
+	ID           string    `query:"id"`
+	Partition    *int32    `query:"partition"`
+	Tag          string    `query:"tag"`
+	Filter       string    `query:"filter"`
+	Contains     string    `query:"contains"`
+	WaitMs       int       `query:"waitMs" max:"25000"`
+	MaxBodyBytes *int      `query:"maxBodyBytes"`
+}
+
+type messagePage struct {
+	Messages     []admin.Message `json:"messages"`
+	Next         string          `json:"next"`
+	Previous     string          `json:"previous"`
+	More         bool            `json:"more"`
+	Scanned      int64           `json:"scanned"`
+	ScannedBytes int64           `json:"scannedBytes"`
+	Exhausted    bool            `json:"exhausted"`
+}
+
+func (q *messagesQuery) check() error {
+	starts := []bool{q.From != "", q.Offset != nil, !q.Time.IsZero(), q.After != "", q.Before != "", q.Group != "", q.Key != "", q.ID != ""}
+	switch {
+	case len(slices.DeleteFunc(starts, func(given bool) bool { return !given })) > 1:
+		return invalid("give only one of from, offset, time, after, before, group, key and id")
+	case q.From != "" && q.From != "earliest" && q.From != "latest":
+		return invalid("from is %.100q, must be earliest or latest", q.From)
+	case q.Offset != nil && q.Partition == nil:
+		return invalid("offset needs a partition")
+	case q.Tag != "" && q.Filter != "":
+		return invalid("give tag or filter, not both; a filter can ask for TAGS = 'paid'")
+	case q.Key+q.ID != "" && q.Tag+q.Filter+q.Contains != "":
+		return invalid("key and id don't go with tag, filter or contains")
+	}
+	return nil
+}
+
+func readMessages(c *call, r *client.Client, in messagesQuery) (out messagePage, err error) {
+	if err := in.check(); err != nil {
+		return out, err
+	}
+	if in.Topic = c.rocketName(in.Topic); in.Key+in.ID != "" {
+		out, err = lookUp(c, r, &in)
+	} else {
+		out, err = scan(c, r, &in)
+	}
+	for i := range out.Messages {
+		out.Messages[i].Cut(valueOr(in.MaxBodyBytes, math.MaxInt))
+	}
+	return out, err
+}
+
+// lookUp asks the index of keys.
+func lookUp(c *call, r *client.Client, in *messagesQuery) (messagePage, error) {
+	if err := c.reserve(); err != nil {
+		return messagePage{}, err
+	}
+	find := admin.FindByKey
+	if in.ID != "" {
+		find = admin.FindByID
+	}
+	found, err := find(c.ctx, r, in.Topic, client.Query{Key: in.Key + in.ID, Max: in.limit()})
+	if errors.Is(err, admin.ErrNotFound) {
+		err = nil
+	}
+	found = slices.DeleteFunc(found, func(m client.Message) bool {
+		return c.rocketName(m.Topic) != in.Topic || m.Partition != valueOr(in.Partition, m.Partition)
+	})
+	slices.Reverse(found)
+	return messagePage{Messages: admin.ShowAll(found), Scanned: int64(len(found))}, err
+}
+
+// scan reads a page. At the end of the topic it waits as long as it was asked to.
+func scan(c *call, r *client.Client, in *messagesQuery) (out messagePage, err error) {
+	o, err := in.options(c)
+	if err != nil {
+		return out, err
+	}
+	for until := time.Now().Add(time.Duration(in.WaitMs) * time.Millisecond); ; {
+		if err := c.reserve(); err != nil {
+			return out, err
+		}
+		o.MaxRecords, o.MaxBytes = maxScannedRecords-out.Scanned, maxScannedBytes-out.ScannedBytes
+		p, err := admin.Read(c.ctx, r, in.Topic, o)
+		if err != nil {
+			return out, err
+		}
+		out.Messages, out.Next, out.Exhausted, out.More = admin.ShowAll(p.Messages), formatCursor(p.Next), p.Exhausted, p.Newer
+		if o.Backward && o.Limit > 0 {
+			out.More = p.Older
+		}
+		if p.Older {
+			out.Previous = formatCursor(p.Previous)
+		}
+		out.Scanned, out.ScannedBytes = out.Scanned+p.Records, out.ScannedBytes+p.Bytes
+		if len(p.Messages) > 0 || in.Before != "" || out.Scanned >= maxScannedRecords || out.ScannedBytes >= maxScannedBytes || time.Until(until) <= 0 {
+			return out, nil
+		}
+		c.release()
+		if err := admin.Await(c.ctx, r, in.Topic, p.Next, time.Until(until)); err != nil {
+			return out, err
+		}
+		o.From, o.Backward, o.Limit = p.Next, false, in.limit()
+	}
+}
+
+func (q *messagesQuery) options(c *call) (o admin.ReadOptions, err error) {
+	o = admin.ReadOptions{Time: q.Time, Partition: q.Partition, Limit: q.limit(), Tag: q.Tag, Filter: q.Filter, Contains: q.Contains}
+	switch {
+	case q.After+q.Before != "":
+		o.Backward = q.Before != ""
+		o.From, err = parseCursor(q.After + q.Before)
+	case q.Offset != nil:
+		o.From = admin.Cursor{*q.Partition: *q.Offset}
+	case q.Group != "":
+		o.From, err = byKafka(committed)(c, q)
+	case q.From == "latest":
+		o.Backward, o.Limit = true, 0
+	case q.From == "" && q.Time.IsZero():
+		o.Backward = true
+	}
+	return o, err
+}
+
+func committed(c *call, k *admin.Client, q *messagesQuery) (admin.Cursor, error) {
+	return k.Committed(c.ctx, q.Group, c.kafkaName(q.Topic))
+}
+
+// formatCursor writes partitions with their offsets in characters that URLs leave alone: 0-17.1-42.
+func formatCursor(at admin.Cursor) string {
+	var parts []string
+	for _, partition := range slices.Sorted(maps.Keys(at)) {
+		parts = append(parts, fmt.Sprintf("%d-%d", partition, at[partition]))
+	}
+	return strings.Join(parts, ".")
+}
+
+func parseCursor(text string) (admin.Cursor, error) {
+	at := admin.Cursor{}
+	for part := range strings.SplitSeq(text, ".") {
+		left, right, _ := strings.Cut(part, "-")
+		partition, errPartition := strconv.ParseUint(left, 10, 31)
+		offset, errOffset := strconv.ParseUint(right, 10, 63)
+		if errPartition != nil || errOffset != nil {
+			return nil, invalid("%.100q is no cursor; take next or previous of a page of messages", text)
+		}
+		at[int32(partition)] = int64(offset)
+	}
+	return at, nil
+}
+
+type ofMessage struct {
+	ofTopic
+	Partition int32 `path:"partition"`
+	Offset    int64 `path:"offset"`
+}
+
+func getMessage(c *call, r *client.Client, in ofMessage) (admin.Message, error) {
+	if err := c.reserve(); err != nil {
+		return admin.Message{}, err
+	}
+	found, err := admin.FindByOffset(c.ctx, r, c.rocketName(in.Topic), in.Partition, "", in.Offset)
+	if err != nil {
+		return admin.Message{}, err
+	}
+	return admin.Show(found[0]), nil
+}
+
+func downloadBody(c *call, r *client.Client, in ofMessage) (file, error) {
+	m, err := getMessage(c, r, in)
+	return file{"application/octet-stream", fmt.Sprintf("%s-%d-%d.bin", in.Topic, in.Partition, in.Offset), m.Message.Body}, err
+}
+
+type traceQuery struct {
+	Key   string `query:"key,required"`
+	Topic string `query:"topic"`
+	Limit int    `query:"limit" max:"64"`
+}
+
+const tracedBodyBytes = 4 << 10
+
+func trace(c *call, r *client.Client, in traceQuery) ([]admin.Story, error) {
+	if err := c.reserve(); err != nil {
+		return nil, err
+	}
+	found, err := r.Stories(c.ctx, in.Key, client.StoryOptions{Topic: c.rocketName(in.Topic), Max: in.Limit})
+	if errors.Is(err, client.ErrNoStory) {
+		err = nil
+	}
+	stories := admin.ShowStories(found)
+	for _, s := range stories {
+		if s.Message != nil {
+			s.Message.Cut(tracedBodyBytes)
+		}
+	}
+	return stories, err
+}

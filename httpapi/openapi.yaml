@@ -1,0 +1,1407 @@
+openapi: 3.1.0
+info:
+  title: duolog HTTP API
+  version: "1"
+  description: >-
+    Any node that serves clients answers for the whole cluster, with the permissions of the caller.
+    Names of groups and users are query parameters, because they may be any text.
+servers:
+  - url: /api/v1
+security: [{}, {password: []}, {token: []}, {certificate: []}]
+paths:
+  /session:
+    get:
+      operationId: getSession
+      tags: [session]
+      summary: Tell who the caller is
+      description: Needs no login.
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Session"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: logIn
+      tags: [session]
+      summary: Log in and get a session cookie
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                user: {type: string}
+                password: {type: string}
+                token: {type: string, description: An OAuth token instead}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Session"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: logOut
+      tags: [session]
+      summary: End the session
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /openapi.yaml:
+    get:
+      operationId: getOpenAPI
+      tags: [session]
+      summary: Get this file
+      responses:
+        "200": {description: OK, content: {application/yaml: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /overview:
+    get:
+      operationId: getOverview
+      tags: [cluster]
+      summary: Sum up the cluster
+      description: Needs Describe on the cluster.
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Overview"}
+        default: {$ref: "#/components/responses/Error"}
+  /cluster:
+    get:
+      operationId: getCluster
+      tags: [cluster]
+      summary: "Describe nodes, shards and the metadata quorum"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Cluster"}
+        default: {$ref: "#/components/responses/Error"}
+  /nodes/{node}/drain:
+    post:
+      operationId: drainNode
+      tags: [cluster]
+      summary: Move a node's replicas to other nodes
+      parameters:
+        - {name: node, in: path, required: true, schema: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [partitions]
+                properties:
+                  partitions: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: cancelDrain
+      tags: [cluster]
+      summary: Keep the replicas that are still moving
+      parameters:
+        - {name: node, in: path, required: true, schema: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [partitions]
+                properties:
+                  partitions: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+  /nodes/{node}:
+    delete:
+      operationId: removeNode
+      tags: [cluster]
+      summary: Forget a node that has stopped for good
+      parameters:
+        - {name: node, in: path, required: true, schema: {type: integer}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /quorum/voters/{node}:
+    put:
+      operationId: addVoter
+      tags: [cluster]
+      summary: Let a node vote
+      parameters:
+        - {name: node, in: path, required: true, schema: {type: integer}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: removeVoter
+      tags: [cluster]
+      summary: Let a voter only follow
+      parameters:
+        - {name: node, in: path, required: true, schema: {type: integer}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /settings:
+    get:
+      operationId: getSettings
+      tags: [cluster]
+      summary: List a node's settings
+      parameters:
+        - {name: node, in: query, schema: {type: integer}, description: Default is the node that answers}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Config"}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: changeSettings
+      tags: [cluster]
+      summary: Change settings while nodes run
+      parameters:
+        - {name: node, in: query, schema: {type: integer}}
+        - {name: allNodes, in: query, schema: {type: boolean}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                set: {type: object, additionalProperties: {type: string}}
+                unset: {type: array, items: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /clients:
+    get:
+      operationId: listClients
+      tags: [cluster]
+      summary: List the connections of clients to all nodes
+      parameters:
+        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: sort, in: query, schema: {type: string, enum: [name, address, since]}}
+        - {name: desc, in: query, schema: {type: boolean}}
+        - {name: offset, in: query, schema: {type: integer}}
+        - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, total, silent]
+                properties:
+                  items: {type: array, items: {$ref: "#/components/schemas/Client"}}
+                  total: {type: integer, description: Rows that match}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: disconnectClient
+      tags: [cluster]
+      summary: Close a connection
+      description: Needs Alter on the cluster. Most clients connect again.
+      parameters:
+        - {name: node, in: query, required: true, schema: {type: integer}}
+        - {name: address, in: query, required: true, schema: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /topics:
+    get:
+      operationId: listTopics
+      tags: [topics]
+      summary: List topics
+      parameters:
+        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: sort, in: query, schema: {type: string, enum: [name, partitions, records, bytes, rate]}}
+        - {name: desc, in: query, schema: {type: boolean}}
+        - {name: offset, in: query, schema: {type: integer}}
+        - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
+        - {name: internal, in: query, schema: {type: boolean}, description: Include internal topics}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, total, silent]
+                properties:
+                  items: {type: array, items: {$ref: "#/components/schemas/TopicRow"}}
+                  total: {type: integer, description: Rows that match}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: createTopic
+      tags: [topics]
+      summary: Create a topic
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              properties:
+                name: {type: string}
+                partitions: {type: integer}
+                configs: {type: object, additionalProperties: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Topic"}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}:
+    get:
+      operationId: getTopic
+      tags: [topics]
+      summary: Describe a topic and its partitions
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Topic"}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: alterTopic
+      tags: [topics]
+      summary: Add partitions or change configs
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                partitions: {type: integer}
+                set: {type: object, additionalProperties: {type: string}}
+                unset: {type: array, items: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Topic"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteTopic
+      tags: [topics]
+      summary: Delete a topic
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/configs:
+    get:
+      operationId: getTopicConfigs
+      tags: [topics]
+      summary: List a topic's configs
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Config"}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/purge:
+    post:
+      operationId: purgeTopic
+      tags: [topics]
+      summary: Delete records and keep the topic
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+        - {name: partition, in: query, schema: {type: integer}, description: Default is all}
+        - {name: before, in: query, schema: {type: integer, format: int64}, description: Only records below this offset. Needs partition}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/messages:
+    get:
+      operationId: readMessages
+      tags: [messages]
+      summary: "Read, search or follow a topic"
+      description: "At most one of from, offset, time, after, before, group, key and id says where to read. Without any, the page has the last messages. Messages are always oldest first. One request scans about 50,000 records or 16 MiB at most."
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+        - {name: from, in: query, schema: {type: string, enum: [earliest, latest]}}
+        - {name: offset, in: query, schema: {type: integer, format: int64}, description: Needs partition}
+        - {name: time, in: query, schema: {type: string, format: date-time}, description: First stored at or after this time}
+        - {name: after, in: query, schema: {type: string}, description: The next of an earlier page}
+        - {name: before, in: query, schema: {type: string}, description: The previous of an earlier page}
+        - {name: group, in: query, schema: {type: string}, description: Begin at the committed offsets of this group}
+        - {name: key, in: query, schema: {type: string}, description: A whole key. Uses the index}
+        - {name: id, in: query, schema: {type: string}, description: A unique id or an offset message id. Uses the index}
+        - {name: partition, in: query, schema: {type: integer}}
+        - {name: tag, in: query, schema: {type: string}, description: "One tag, or several as in a || b"}
+        - {name: filter, in: query, schema: {type: string}, description: SQL92 over properties and headers}
+        - {name: contains, in: query, schema: {type: string}, description: "Text in the key, a property or the body"}
+        - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
+        - {name: waitMs, in: query, schema: {type: integer}, description: How long to wait for the first message. At most 25000}
+        - {name: maxBodyBytes, in: query, schema: {type: integer}, description: Cut longer bodies. Default is whole bodies}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MessagePage"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: produce
+      tags: [messages]
+      summary: Send messages
+      description: Messages are sent in order. An error says how many were stored before it.
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [messages]
+              properties:
+                messages: {type: array, items: {$ref: "#/components/schemas/NewMessage"}, description: At most 1000}
+                partitioner: {type: string, enum: [murmur2, crc32, fnv1a]}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Sent"}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/messages/{partition}/{offset}:
+    get:
+      operationId: getMessage
+      tags: [messages]
+      summary: Get one message
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+        - {name: partition, in: path, required: true, schema: {type: integer}}
+        - {name: offset, in: path, required: true, schema: {type: integer, format: int64}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Message"}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/messages/{partition}/{offset}/body:
+    get:
+      operationId: downloadBody
+      tags: [messages]
+      summary: Download a message's body
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+        - {name: partition, in: path, required: true, schema: {type: integer}}
+        - {name: offset, in: path, required: true, schema: {type: integer, format: int64}}
+      responses:
+        "200": {description: OK, content: {application/octet-stream: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/messages/{partition}/{offset}/resend:
+    post:
+      operationId: resendMessage
+      tags: [messages]
+      summary: Send a copy of a message
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+        - {name: partition, in: path, required: true, schema: {type: integer}}
+        - {name: offset, in: path, required: true, schema: {type: integer, format: int64}}
+        - {name: to, in: query, schema: {type: string}, description: Another topic}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Sent"}
+        default: {$ref: "#/components/responses/Error"}
+  /trace:
+    get:
+      operationId: trace
+      tags: [messages]
+      summary: Tell what became of the messages with a key or an id
+      description: Bodies are cut at 4 KiB.
+      parameters:
+        - {name: key, in: query, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: limit, in: query, schema: {type: integer}, description: Default 10 and at most 64}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Story"}}
+        default: {$ref: "#/components/responses/Error"}
+  /groups:
+    get:
+      operationId: listGroups
+      tags: [groups]
+      summary: List groups with their lag
+      parameters:
+        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: sort, in: query, schema: {type: string, enum: [name, members, lag, lagMs]}}
+        - {name: desc, in: query, schema: {type: boolean}}
+        - {name: offset, in: query, schema: {type: integer}}
+        - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
+        - {name: topic, in: query, schema: {type: string}, description: "Only groups that read this topic, with their lag in it"}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, total, silent]
+                properties:
+                  items: {type: array, items: {$ref: "#/components/schemas/GroupRow"}}
+                  total: {type: integer, description: Rows that match}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+        default: {$ref: "#/components/responses/Error"}
+  /group:
+    get:
+      operationId: getGroup
+      tags: [groups]
+      summary: Describe a group
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Group"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteGroup
+      tags: [groups]
+      summary: Delete a group without members
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /group/configs:
+    get:
+      operationId: getGroupConfigs
+      tags: [groups]
+      summary: List a group's configs
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Config"}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: alterGroup
+      tags: [groups]
+      summary: Change a group's configs
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                set: {type: object, additionalProperties: {type: string}}
+                unset: {type: array, items: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /group/pause:
+    post:
+      operationId: pauseGroup
+      tags: [groups]
+      summary: Pause a group of RocketMQ consumers
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /group/resume:
+    post:
+      operationId: resumeGroup
+      tags: [groups]
+      summary: Resume a paused group
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /group/reset:
+    post:
+      operationId: resetGroup
+      tags: [groups]
+      summary: Move the offsets of a group without members
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [to]
+              properties:
+                to: {type: string, enum: [earliest, latest, offset, time, shift]}
+                offset: {type: integer, format: int64}
+                time: {type: string, format: date-time}
+                stored: {type: boolean, description: Go by when records were stored}
+                shift: {type: integer, format: int64}
+                topics: {type: object, additionalProperties: {type: array, items: {type: integer}}, description: Partitions by topic. An empty list means all. Default is where the group has offsets}
+                dryRun: {type: boolean}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Move"}}
+        default: {$ref: "#/components/responses/Error"}
+  /group/commit:
+    post:
+      operationId: commit
+      tags: [groups]
+      summary: Commit what was read by HTTP
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [topic, cursor]
+              properties:
+                topic: {type: string}
+                cursor: {type: string, description: The next of a page of messages}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /dlq:
+    get:
+      operationId: listDeadLetterGroups
+      tags: [dead letters]
+      summary: List the groups that have retries or dead letters
+      description: Their messages are read as those of any topic.
+      parameters:
+        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: sort, in: query, schema: {type: string, enum: [name, messages, retries, last]}}
+        - {name: desc, in: query, schema: {type: boolean}}
+        - {name: offset, in: query, schema: {type: integer}}
+        - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, total, silent]
+                properties:
+                  items: {type: array, items: {$ref: "#/components/schemas/DeadLetterRow"}}
+                  total: {type: integer, description: Rows that match}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+        default: {$ref: "#/components/responses/Error"}
+  /dlq/resend:
+    post:
+      operationId: resendDeadLetters
+      tags: [dead letters]
+      summary: Redrive dead letters
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                places: {type: array, items: {type: string}, description: "Each is BROKER/PARTITION@OFFSET, and stays a dead letter. Default is all, which are then deleted"}
+                to: {type: string, description: A topic. Default is the group's retry topic}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [resent]
+                properties:
+                  resent: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+  /dlq/purge:
+    post:
+      operationId: purgeDeadLetters
+      tags: [dead letters]
+      summary: Delete a group's dead letters
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [purged]
+                properties:
+                  purged: {type: integer, format: int64}
+        default: {$ref: "#/components/responses/Error"}
+  /delayed:
+    get:
+      operationId: listDelayed
+      tags: [delayed messages]
+      summary: List delayed messages in the order in which they fall due
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: key, in: query, schema: {type: string}, description: Searches the first 10000 of each shard}
+        - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [pending, delayed]
+                properties:
+                  pending: {type: integer, format: int64, description: In all topics}
+                  delayed: {type: array, items: {$ref: "#/components/schemas/Delayed"}}
+        default: {$ref: "#/components/responses/Error"}
+  /delayed/due:
+    get:
+      operationId: countDue
+      tags: [delayed messages]
+      summary: Count delayed messages by due time
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: spanMs, in: query, schema: {type: integer, format: int64}, description: From now. Default is an hour}
+        - {name: buckets, in: query, schema: {type: integer}, description: Default 60 and at most 1000}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Due"}
+        default: {$ref: "#/components/responses/Error"}
+  /delayed/recall:
+    post:
+      operationId: recallDelayed
+      tags: [delayed messages]
+      summary: Take delayed messages back
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [handles]
+              properties:
+                handles: {type: array, items: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [recalled]
+                properties:
+                  recalled: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+  /delayed/deliver:
+    post:
+      operationId: deliverDelayed
+      tags: [delayed messages]
+      summary: Deliver delayed messages now
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                handles: {type: array, items: {type: string}}
+                topic: {type: string, description: All of this topic instead}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [delivered]
+                properties:
+                  delivered: {type: integer, format: int64}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions:
+    get:
+      operationId: listTransactions
+      tags: [transactions]
+      summary: List open transactions of both protocols
+      parameters:
+        - {name: limit, in: query, schema: {type: integer}, description: Of each kind. Default 50 and at most 1000}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [halfMessages, kafka]
+                properties:
+                  halfMessages: {type: array, items: {$ref: "#/components/schemas/HalfMessage"}}
+                  kafka: {type: array, items: {$ref: "#/components/schemas/Transaction"}}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions/resolve:
+    post:
+      operationId: resolveHalfMessage
+      tags: [transactions]
+      summary: Commit or roll back a half message
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [position, decision]
+              properties:
+                position: {type: string}
+                decision: {type: string, enum: [commit, rollback]}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions/abort:
+    post:
+      operationId: abortTransaction
+      tags: [transactions]
+      summary: Abort a Kafka transaction and fence its producer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [transactionalId]
+              properties:
+                transactionalId: {type: string}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /users:
+    get:
+      operationId: listUsers
+      tags: [security]
+      summary: List users
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/User"}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: setUser
+      tags: [security]
+      summary: Add a user or change a password
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [user]
+              properties:
+                user: {type: string}
+                password: {type: string, description: Default is a random one}
+                rocketmq: {type: boolean, description: Also for signatures of RocketMQ's clients}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [user]
+                properties:
+                  user: {type: string}
+                  password: {type: string, description: Only if the node made it}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: removeUser
+      tags: [security]
+      summary: Remove a user
+      parameters:
+        - {name: user, in: query, required: true, schema: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /acls:
+    get:
+      operationId: listACLs
+      tags: [security]
+      summary: List rules
+      description: Answers 409 while permissions are off.
+      parameters:
+        - {name: user, in: query, schema: {type: string}}
+        - {name: resource, in: query, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/ACL"}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: addACL
+      tags: [security]
+      summary: Add rules
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [user, action, resource]
+              properties:
+                user: {type: string}
+                action: {type: string, description: "As duolog acl takes it, such as read"}
+                resource: {type: string, description: "topic:NAME, group:NAME, transactionalid:NAME or cluster"}
+                host: {type: string}
+                deny: {type: boolean}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/ACL"}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: removeACLs
+      tags: [security]
+      summary: Remove the rules that match
+      parameters:
+        - {name: user, in: query, required: true, schema: {type: string}}
+        - {name: action, in: query, schema: {type: string}}
+        - {name: resource, in: query, schema: {type: string}}
+        - {name: host, in: query, schema: {type: string}}
+        - {name: permission, in: query, schema: {type: string, enum: [Allow, Deny]}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/ACL"}}
+        default: {$ref: "#/components/responses/Error"}
+  /acls/explain:
+    get:
+      operationId: explainACL
+      tags: [security]
+      summary: Say whether a user may do something
+      parameters:
+        - {name: user, in: query, required: true, schema: {type: string}}
+        - {name: action, in: query, required: true, schema: {type: string}, description: "As duolog acl takes it, such as read"}
+        - {name: resource, in: query, required: true, schema: {type: string}, description: "topic:NAME, group:NAME, transactionalid:NAME or cluster"}
+        - {name: from, in: query, schema: {type: string}, description: The client's IP address}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [principal, operation, resource, allowed, why]
+                properties:
+                  principal: {type: string}
+                  operation: {type: string}
+                  resource: {type: string}
+                  allowed: {type: boolean}
+                  why: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /quotas:
+    get:
+      operationId: listQuotas
+      tags: [security]
+      summary: List quotas
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Quota"}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: changeQuota
+      tags: [security]
+      summary: Set or remove limits
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [entity]
+              properties:
+                entity: {type: object, additionalProperties: {type: string}}
+                set: {type: object, additionalProperties: {type: number}}
+                unset: {type: array, items: {type: string}}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+components:
+  securitySchemes:
+    password: {type: http, scheme: basic}
+    token: {type: http, scheme: bearer, bearerFormat: JWT}
+    certificate: {type: mutualTLS}
+  responses:
+    Error:
+      description: The request has failed
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Error"}
+  schemas:
+    Error:
+      type: object
+      required: [code, message]
+      properties:
+        code: {type: string, enum: [invalid, login_required, login_failed, forbidden, api_closed, cross_site, unknown_host, not_found, method_not_allowed, conflict, too_large, unsupported_media_type, refused, unavailable]}
+        message: {type: string, description: A sentence in English that names the cause}
+    Session:
+      type: object
+      required: [principal, loggedIn, loginRequired, permissions, version, node, bootstrap, kafka, nameServer]
+      properties:
+        principal: {type: string, description: "Such as User:alice or User:ANONYMOUS"}
+        loggedIn: {type: boolean}
+        loginRequired: {type: boolean, description: Nothing else is served until the caller logs in}
+        permissions: {type: boolean, description: An authorizer is on}
+        version: {type: string}
+        node: {type: integer}
+        bootstrap: {type: string, description: An address for duolog --bootstrap. Empty until a required login}
+        kafka: {type: string, description: "The address for Kafka clients, if any"}
+        nameServer: {type: string, description: "The address for RocketMQ clients, if any"}
+    Overview:
+      type: object
+      required: [health, problems, nodes, topics, partitions, bytes, groups, clients, delayed, halfMessages, deadLetters, worstLag, rates]
+      properties:
+        health: {type: string, enum: [ok, warning, critical]}
+        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}
+        nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
+        topics: {type: integer, description: Without internal ones}
+        partitions: {type: integer}
+        bytes: {type: integer, format: int64}
+        groups: {type: integer}
+        clients: {type: integer}
+        delayed: {type: integer, format: int64}
+        halfMessages: {type: integer, format: int64}
+        deadLetters: {type: integer, format: int64}
+        worstLag: {type: array, items: {$ref: "#/components/schemas/GroupRow"}}
+        rates: {type: array, items: {$ref: "#/components/schemas/Rate"}, description: "Every 5 s of the last 10 minutes, oldest first"}
+    Problem:
+      type: object
+      required: [code]
+      properties:
+        code: {type: string, enum: [node_down, no_quorum, partitions_offline, under_replicated, disk_nearly_full, disk_full]}
+        node: {type: integer}
+        count: {type: integer, description: Partitions}
+    Rate:
+      type: object
+      required: [time, kafkaIn, kafkaOut, rocketmqIn, rocketmqOut]
+      properties:
+        time: {type: integer, format: int64, description: ms since 1970}
+        kafkaIn: {type: number, description: "Messages a second, as are the others"}
+        kafkaOut: {type: number}
+        rocketmqIn: {type: number}
+        rocketmqOut: {type: number}
+    Node:
+      type: object
+      required: [id, roles, rack, up, drained, listeners, version, started, dataDir, diskFree, diskTotal, clients]
+      properties:
+        id: {type: integer}
+        roles: {type: array, items: {type: string, enum: [broker, controller]}}
+        rack: {type: string}
+        up: {type: boolean}
+        drained: {type: boolean}
+        listeners: {type: array, items: {$ref: "#/components/schemas/Listener"}}
+        version: {type: string, description: Empty if it does not answer}
+        started: {type: integer, format: int64, description: ms since 1970}
+        dataDir: {type: string}
+        diskFree: {type: integer, format: int64}
+        diskTotal: {type: integer, format: int64}
+        diskDaysLeft: {type: number, description: At the rate of the last 10 minutes. Absent while the logs do not grow}
+        clients: {type: integer}
+    Listener:
+      type: object
+      required: [name, protocol, address]
+      properties:
+        name: {type: string}
+        protocol: {type: string}
+        address: {type: string}
+    Cluster:
+      type: object
+      required: [id, featureLevel, nodes, shards, quorum, moving]
+      properties:
+        id: {type: string}
+        featureLevel: {type: integer}
+        nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
+        shards: {type: array, items: {$ref: "#/components/schemas/Shard"}}
+        quorum: {$ref: "#/components/schemas/Quorum"}
+        moving: {type: integer, description: Partitions whose replicas are moving}
+    Shard:
+      type: object
+      required: [name, leader, replicas, inSync, partitions]
+      properties:
+        name: {type: string, description: The broker name for RocketMQ clients}
+        leader: {type: integer, description: "-1 if there is none"}
+        replicas: {type: array, items: {type: integer}}
+        inSync: {type: array, items: {type: integer}}
+        partitions: {type: integer}
+    Quorum:
+      type: object
+      required: [leader, epoch, committed, voters, observers]
+      properties:
+        leader: {type: integer, description: "-1 if there is none"}
+        epoch: {type: integer}
+        committed: {type: integer, format: int64}
+        voters: {type: array, items: {$ref: "#/components/schemas/QuorumNode"}}
+        observers: {type: array, items: {$ref: "#/components/schemas/QuorumNode"}}
+    QuorumNode:
+      type: object
+      required: [id, log_end, lag, active]
+      properties:
+        id: {type: integer}
+        log_end: {type: integer, format: int64}
+        lag: {type: integer, format: int64}
+        active: {type: boolean}
+    Config:
+      type: object
+      required: [name, value, source, isSet, default, readOnly]
+      properties:
+        name: {type: string}
+        value: {type: [string, "null"], description: Null if it is secret}
+        source: {type: string, description: "One of: default; topic; group; node; node, while it runs; all nodes"}
+        isSet: {type: boolean}
+        default: {type: [string, "null"]}
+        readOnly: {type: boolean}
+        documentation: {type: string}
+    Client:
+      type: object
+      required: [node, address, listener, protocol, principal, clientId, software, version, since]
+      properties:
+        node: {type: integer}
+        address: {type: string}
+        listener: {type: string}
+        protocol: {type: string, enum: [kafka, rocketmq, grpc]}
+        principal: {type: string}
+        clientId: {type: string}
+        software: {type: string}
+        version: {type: string}
+        since: {type: integer, format: int64, description: ms since 1970}
+    TopicRow:
+      type: object
+      required: [name, internal, partitions, records, bytes, rate, retentionMs, compacted, messageType]
+      properties:
+        name: {type: string}
+        alias: {type: string, description: Its name for the protocol that cannot spell the other}
+        internal: {type: boolean}
+        partitions: {type: integer}
+        records: {type: integer, format: int64, description: Offsets from start to end. A compacted topic has fewer records}
+        bytes: {type: integer, format: int64}
+        rate: {type: number, description: Messages written a second}
+        retentionMs: {type: integer, format: int64, description: Negative means for ever}
+        compacted: {type: boolean}
+        messageType: {type: string}
+    Topic:
+      type: object
+      required: [name, id, internal, partitions]
+      properties:
+        name: {type: string}
+        id: {type: string}
+        internal: {type: boolean}
+        partitions: {type: array, items: {$ref: "#/components/schemas/Partition"}}
+        lacks: {type: string, description: Why some offsets are unknown}
+    Partition:
+      type: object
+      required: [partition, leader, leaderEpoch, replicas, inSync, start, end]
+      properties:
+        partition: {type: integer}
+        leader: {type: integer}
+        leaderEpoch: {type: integer}
+        replicas: {type: array, items: {type: integer}}
+        inSync: {type: array, items: {type: integer}}
+        start: {type: integer, format: int64, description: "-1 if unknown"}
+        end: {type: integer, format: int64}
+        bytes: {type: integer, format: int64}
+        compaction: {$ref: "#/components/schemas/Compaction"}
+    Compaction:
+      type: object
+      required: [until, bytesBefore, bytesAfter, bytesDirty, lastRound]
+      properties:
+        until: {type: integer, format: int64}
+        bytesBefore: {type: integer, format: int64}
+        bytesAfter: {type: integer, format: int64}
+        bytesDirty: {type: integer, format: int64}
+        lastRound: {type: integer, format: int64}
+        failed: {type: string}
+    Message:
+      type: object
+      required: [topic, partition, queue, queueId, offset, offsetMsgId, born, stored, properties]
+      properties:
+        broker: {type: string}
+        topic: {type: string}
+        partition: {type: integer}
+        queue: {type: integer, description: The same as partition}
+        queueId: {type: integer, description: The number on its broker}
+        offset: {type: integer, format: int64, description: "-1 while it waits"}
+        offsetMsgId: {type: string}
+        uniqueId: {type: string}
+        keys: {type: string}
+        tag: {type: string}
+        born: {type: string, format: date-time}
+        bornHost: {type: string, description: Only of messages that came by RocketMQ's protocols or by HTTP}
+        stored: {type: string, format: date-time}
+        reconsumeTimes: {type: integer}
+        flag: {type: integer}
+        properties: {type: object, additionalProperties: {type: string}, description: RocketMQ's properties or Kafka's headers}
+        body: {type: string, description: If it is UTF-8}
+        bodyBase64: {type: string, contentEncoding: base64, description: If it is not}
+        cutFrom: {type: integer, description: "The size of the whole body, if this is only its beginning"}
+    MessagePage:
+      type: object
+      required: [messages, next, previous, more, scanned, scannedBytes, exhausted]
+      properties:
+        messages: {type: array, items: {$ref: "#/components/schemas/Message"}}
+        next: {type: string, description: Cursor for newer messages. Empty with key and id}
+        previous: {type: string, description: Cursor for older messages. Empty if there are none}
+        more: {type: boolean, description: There are more records in the direction that was read}
+        scanned: {type: integer, format: int64, description: Records}
+        scannedBytes: {type: integer, format: int64}
+        exhausted: {type: boolean, description: The scan stopped at its bound}
+    NewMessage:
+      type: object
+      properties:
+        body: {type: string}
+        bodyBase64: {type: string, contentEncoding: base64}
+        key: {type: string}
+        tag: {type: string}
+        headers: {type: object, additionalProperties: {type: string}}
+        partition: {type: integer}
+        delayMs: {type: integer, format: int64}
+    Sent:
+      type: object
+      required: [broker, offset, partition, queue, queueId, topic]
+      properties:
+        broker: {type: string}
+        offset: {type: integer, format: int64, description: Has no meaning for a delayed message}
+        partition: {type: integer}
+        queue: {type: integer}
+        queueId: {type: integer}
+        topic: {type: string}
+    Story:
+      type: object
+      required: [steps]
+      properties:
+        message: {$ref: "#/components/schemas/Message"}
+        steps: {type: array, items: {$ref: "#/components/schemas/Step"}}
+        groups: {type: array, items: {$ref: "#/components/schemas/Reader"}}
+    Step:
+      type: object
+      required: [time, what]
+      properties:
+        time: {type: string, format: date-time}
+        what: {type: string, enum: [written, sent, prepared, committed, rolled back, recalled, waits, stored, retried, dead letter, consumed]}
+        group: {type: string}
+        place: {type: string}
+        client: {type: string}
+        retries: {type: integer}
+        tookMs: {type: integer, format: int64}
+        failed: {type: boolean}
+    Reader:
+      type: object
+      required: [group, state]
+      properties:
+        group: {type: string}
+        state: {type: string, enum: [past, before, retries, dead letter]}
+        behind: {type: integer, format: int64}
+    GroupRow:
+      type: object
+      required: [group, type, state, members, topics, lag, lagMs, paused]
+      properties:
+        group: {type: string}
+        type: {type: string, enum: [classic, consumer, share, rocketmq, pop, offsets], description: "The type consumer is KIP-848, and a group of type offsets has nothing but those"}
+        state: {type: string, description: "Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning or Reconciling"}
+        members: {type: integer}
+        topics: {type: integer}
+        lag: {type: integer, format: int64}
+        lagMs: {type: integer, format: int64}
+        paused: {type: boolean}
+        clash: {type: boolean, description: Its members subscribe to different messages}
+    Group:
+      type: object
+      required: [group, kind, state, members, offsets]
+      properties:
+        group: {type: string}
+        kind: {type: string, description: Kafka's protocol type. Empty for RocketMQ's groups}
+        state: {type: string}
+        protocol: {type: string, enum: [classic, consumer, share]}
+        epoch: {type: integer}
+        assignor: {type: string}
+        members: {type: array, items: {$ref: "#/components/schemas/Member"}}
+        offsets: {type: array, items: {$ref: "#/components/schemas/Progress"}}
+        paused: {type: boolean}
+        lent: {type: array, items: {$ref: "#/components/schemas/Lent"}}
+    Member:
+      type: object
+      required: [id, client, host]
+      properties:
+        id: {type: string}
+        instance: {type: string}
+        client: {type: string}
+        host: {type: string}
+        assigned: {type: object, additionalProperties: {type: array, items: {type: integer}}}
+        epoch: {type: integer}
+        target: {type: object, additionalProperties: {type: array, items: {type: integer}}}
+        pattern: {type: string}
+    Progress:
+      type: object
+      required: [topic, partition, committed, end, lag, lagMs]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        committed: {type: integer, format: int64, description: "-1 if nothing is"}
+        end: {type: integer, format: int64}
+        lag: {type: integer, format: int64}
+        lagMs: {type: integer, format: int64}
+        metadata: {type: string}
+    Lent:
+      type: object
+      required: [group, topic, partition, out, waiting, first, since, times]
+      properties:
+        group: {type: string}
+        topic: {type: string}
+        partition: {type: integer}
+        out: {type: integer, description: Delivered and not acknowledged}
+        waiting: {type: integer}
+        first: {type: integer, format: int64}
+        since: {type: integer, format: int64}
+        times: {type: integer}
+    Move:
+      type: object
+      required: [topic, partition, from, to]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        from: {type: integer, format: int64, description: "-1 if nothing was committed"}
+        to: {type: integer, format: int64}
+    DeadLetterRow:
+      type: object
+      required: [group, messages, retries]
+      properties:
+        group: {type: string}
+        messages: {type: integer, format: int64, description: Dead letters}
+        last: {type: integer, format: int64, description: "When the latest was given up, in ms since 1970"}
+        retries: {type: integer, format: int64, description: Retries that wait for their time or are not consumed yet}
+        topic: {type: string, description: Of the dead letters}
+        retryTopic: {type: string}
+    Delayed:
+      type: object
+      required: [topic, partition, due, records, bytes, uniqKey, keys, tag, handle]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        due: {type: integer, format: int64, description: ms since 1970}
+        records: {type: integer}
+        bytes: {type: integer}
+        uniqKey: {type: string}
+        keys: {type: string}
+        tag: {type: string}
+        handle: {type: string}
+    Due:
+      type: object
+      required: [from, stepMs, counts, partial, silent]
+      properties:
+        from: {type: integer, format: int64, description: ms since 1970}
+        stepMs: {type: integer, format: int64}
+        counts: {type: array, items: {type: integer, format: int64}}
+        partial: {type: boolean, description: Counting stopped at 200000 batches of a shard}
+        silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+    HalfMessage:
+      type: object
+      required: [position, topic, partition, group, prepared, checks, bytes, uniqKey, keys, tag]
+      properties:
+        position: {type: string, description: BROKER/POSITION}
+        topic: {type: string}
+        partition: {type: integer}
+        group: {type: string}
+        prepared: {type: integer, format: int64, description: ms since 1970}
+        checks: {type: integer}
+        bytes: {type: integer}
+        uniqKey: {type: string}
+        keys: {type: string}
+        tag: {type: string}
+    Transaction:
+      type: object
+      required: [transactionalId, state, producerId, producerEpoch, coordinator, timeoutMs, partitions]
+      properties:
+        transactionalId: {type: string}
+        state: {type: string}
+        producerId: {type: integer, format: int64}
+        producerEpoch: {type: integer}
+        coordinator: {type: integer}
+        timeoutMs: {type: integer}
+        started: {type: integer, format: int64, description: ms since 1970}
+        partitions: {type: array, items: {$ref: "#/components/schemas/TopicPartition"}}
+    TopicPartition:
+      type: object
+      required: [topic, partition]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+    User:
+      type: object
+      required: [user, credentials]
+      properties:
+        user: {type: string}
+        credentials: {type: array, items: {$ref: "#/components/schemas/Credential"}}
+    Credential:
+      type: object
+      required: [mechanism, iterations]
+      properties:
+        mechanism: {type: string}
+        iterations: {type: integer}
+    ACL:
+      type: object
+      required: [principal, host, operation, permission, resource]
+      properties:
+        principal: {type: string}
+        host: {type: string}
+        operation: {type: string}
+        permission: {type: string, enum: [Allow, Deny]}
+        resource: {type: string}
+    Quota:
+      type: object
+      required: [entity, limits]
+      properties:
+        entity: {type: object, additionalProperties: {type: string}, description: "Names by user, client-id or ip. An empty name is the default"}
+        limits: {type: object, additionalProperties: {type: number}}

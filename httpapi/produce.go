@@ -1,0 +1,103 @@
+package httpapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// maxProduced bounds the messages of a request.
+const maxProduced = 1000
+
+const defaultPartitioner = "murmur2"
+
+type newMessage struct {
+	Body       string            `json:"body,omitempty"`
+	BodyBase64 []byte            `json:"bodyBase64,omitempty"`
+	Key        string            `json:"key,omitempty"`
+	Tag        string            `json:"tag,omitempty"`
+	Headers    map[string]string `json:"headers,omitempty"`
+	Partition  *int32            `json:"partition,omitempty"`
+	DelayMs    int64             `json:"delayMs,omitempty"`
+}
+
+type batch []newMessage
+
+// UnmarshalJSON counts while it decodes: millions of empty objects fit into a body, and would take far more memory than it does.
+func (b *batch) UnmarshalJSON(data []byte) error {
+	d := strictDecoder(data)
+	if first, err := d.Token(); err != nil || first != json.Delim('[') {
+		return errors.New("messages is no array")
+	}
+	for d.More() {
+		var m newMessage
+		switch err := d.Decode(&m); {
+		case err != nil:
+			return err
+		case len(*b) == maxProduced:
+			return fmt.Errorf("a request may have %d messages", maxProduced)
+		case m.Body != "" && len(m.BodyBase64) > 0:
+			return errors.New("a message has body or bodyBase64, not both")
+		case valueOr(m.Partition, 0) < 0:
+			return errors.New("partition can't be negative")
+		case m.DelayMs < 0 || m.DelayMs > math.MaxInt64/int64(time.Millisecond):
+			return errors.New("delayMs is negative, or longer than any delay")
+		}
+		*b = append(*b, m)
+	}
+	return nil
+}
+
+type produceBody struct {
+	Messages    batch  `json:"messages"`
+	Partitioner string `json:"partitioner,omitempty"`
+}
+
+type produceRequest struct {
+	ofTopic
+	Body produceBody
+}
+
+func produce(c *call, r *client.Client, in produceRequest) ([]admin.Sent, error) {
+	p, err := admin.NewProducer(c.ctx, r, c.rocketName(in.Topic), cmp.Or(in.Body.Partitioner, defaultPartitioner))
+	if err != nil {
+		return nil, err
+	}
+	p.Turn = int(uint16(c.turn.Add(1)))
+	var all []admin.Sent
+	for _, m := range in.Body.Messages {
+		sent, err := p.Send(c.ctx, &admin.Outgoing{
+			Body: append(m.BodyBase64, m.Body...), Key: m.Key, Tag: m.Tag, Headers: m.Headers,
+			Delay: time.Duration(m.DelayMs) * time.Millisecond, Partition: valueOr(m.Partition, admin.AllPartitions),
+		})
+		if err != nil {
+			return nil, fmt.Errorf("%w (%s stored before)", err, text.Count(len(all), "message"))
+		}
+		all = append(all, sent)
+	}
+	return all, nil
+}
+
+type resend struct {
+	ofMessage
+	To string `query:"to"`
+}
+
+func resendMessage(c *call, r *client.Client, in resend) (admin.Sent, error) {
+	m, err := getMessage(c, r, in.ofMessage)
+	if err != nil {
+		return admin.Sent{}, err
+	}
+	p, err := admin.NewProducer(c.ctx, r, c.rocketName(cmp.Or(in.To, in.Topic)), defaultPartitioner)
+	if err != nil {
+		return admin.Sent{}, err
+	}
+	return p.Resend(c.ctx, &m.Message)
+}

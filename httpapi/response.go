@@ -1,0 +1,104 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/broker"
+)
+
+// apiError is the body of every answer that is no success.
+type apiError struct {
+	status  int
+	Code    string `json:"code"`
+	Message string `json:"message"`
+}
+
+func (e *apiError) Error() string { return e.Message }
+
+func fail(status int, code, format string, args ...any) error {
+	return &apiError{status, code, fmt.Sprintf(format, args...)}
+}
+
+func invalid(format string, args ...any) error {
+	return fail(http.StatusBadRequest, "invalid", format, args...)
+}
+
+var statuses = []struct {
+	err    error
+	status int
+	code   string
+}{
+	{broker.ErrNotReady, http.StatusServiceUnavailable, "unavailable"},
+	{broker.ErrAPIClosed, http.StatusForbidden, "api_closed"},
+	{broker.ErrUnknownHost, http.StatusForbidden, "unknown_host"},
+	{broker.ErrLoginFailed, http.StatusUnauthorized, "login_failed"},
+	{broker.ErrForbidden, http.StatusForbidden, "forbidden"},
+	{broker.ErrNotFound, http.StatusNotFound, "not_found"},
+	{admin.ErrUsage, http.StatusBadRequest, "invalid"},
+	{admin.ErrForbidden, http.StatusForbidden, "forbidden"},
+	{admin.ErrNotFound, http.StatusNotFound, "not_found"},
+	{admin.ErrConflict, http.StatusConflict, "conflict"},
+	{admin.ErrUnavailable, http.StatusServiceUnavailable, "unavailable"},
+}
+
+func errorOf(err error) *apiError {
+	if e, ok := errors.AsType[*apiError](err); ok {
+		return e
+	}
+	kind, message := admin.Kind(err), strings.TrimPrefix(err.Error(), "usage: ")
+	for _, s := range statuses {
+		if kind == s.err || errors.Is(err, s.err) {
+			return &apiError{s.status, s.code, message}
+		}
+	}
+	return &apiError{http.StatusUnprocessableEntity, "refused", message}
+}
+
+// file is a result that is no JSON. Browsers save it and never show it.
+type file struct {
+	contentType, name string
+	content           []byte
+}
+
+// respond writes a result or an error. The headers keep a browser from taking stored data for a page or a script.
+func respond(w http.ResponseWriter, out any, err error) (status int) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // else the server's own holds
+	h := w.Header()
+	h.Set("Cache-Control", "no-store")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	if status = http.StatusOK; err != nil {
+		e := errorOf(err)
+		status, out = e.status, e
+	}
+	switch out := out.(type) {
+	case none:
+		status = http.StatusNoContent
+		w.WriteHeader(status)
+	case file:
+		h.Set("Content-Type", out.contentType)
+		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": out.name}))
+		_, _ = w.Write(out.content) // a client that is gone needs no answer
+	default:
+		h.Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_ = json.NewEncoder(w).Encode(out) // likewise
+	}
+	return status
+}
+
+// array is a slice that JSON writes as [], not as null.
+func array[T any](s []T) []T {
+	if s == nil {
+		return []T{}
+	}
+	return s
+}

@@ -1,0 +1,169 @@
+// Package httpapi serves the HTTP API under /api/v1, for the console and for scripts.
+//
+//	options.Web = func(node *broker.API) http.Handler { return httpapi.New(node) }
+//
+// routes.go has the table of routes. openapi.yaml describes them, and a test holds the two against each other. A handler is a function from a
+// struct of parameters to a result. Most call a verb of package admin, on connections that the node has opened in the caller's name; lists and
+// the overview come from the node's surveys. No permission is decided here.
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+const prefix = "/api/v1"
+
+const (
+	requestTimeout = 30 * time.Second
+	writeTimeout   = 10 * time.Second
+	// maxRequests are served at a time. The listener's other connections are left for probes and metrics.
+	maxRequests = 128
+	// maxHeavy of them may hold many messages in memory. Further ones wait.
+	maxHeavy = 4
+)
+
+type server struct {
+	node     *broker.API
+	sessions *sessions
+	origins  http.CrossOriginProtection
+	active   chan struct{}
+	heavy    chan struct{}
+	turn     atomic.Uint32 // spreads messages without a key over partitions
+	requests *metrics.CounterFamily
+}
+
+// New returns the handler of everything below /api/.
+func New(node *broker.API) http.Handler {
+	s := &server{node: node, sessions: newSessions(), active: make(chan struct{}, maxRequests), heavy: make(chan struct{}, maxHeavy)}
+	s.requests = node.Metrics().Counters("duolog_http_api_requests_total", "Requests to the HTTP API, by route and status.", "route", "status")
+	mux, methods := http.NewServeMux(), map[string][]string{}
+	for _, r := range routes() {
+		mux.Handle(r.method+" "+prefix+r.path, s.handler(r))
+		methods[r.path] = append(methods[r.path], r.method)
+	}
+	for path, allowed := range methods {
+		mux.HandleFunc(prefix+path, func(w http.ResponseWriter, _ *http.Request) {
+			list := strings.Join(allowed, ", ")
+			w.Header().Set("Allow", list)
+			respond(w, nil, fail(http.StatusMethodNotAllowed, "method_not_allowed", "this path takes %s", list))
+		})
+	}
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, nil, fail(http.StatusNotFound, "not_found", "there is no such path; %s/openapi.yaml lists them", prefix))
+	})
+	return mux
+}
+
+func (s *server) handler(route route) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+		defer cancel()
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout + writeTimeout)) // else the server's own holds
+		c := &call{server: s, ctx: ctx, w: w, r: r}
+		defer c.release()
+		out, err := c.serve(route)
+		// Browsers would show their own login box, and send the password again by themselves.
+		if err != nil && errorOf(err).status == http.StatusUnauthorized && !strings.HasPrefix(r.UserAgent(), "Mozilla/") {
+			w.Header().Set("WWW-Authenticate", `Basic realm="duolog", charset="UTF-8"`)
+		}
+		s.requests.With(route.method+" "+route.path, strconv.Itoa(respond(w, out, err))).Inc()
+	}
+}
+
+// call is one request.
+type call struct {
+	*server
+	ctx      context.Context
+	w        http.ResponseWriter
+	r        *http.Request
+	caller   broker.Caller
+	reserved bool
+}
+
+func (c *call) serve(route route) (out any, err error) {
+	if c.origins.Check(c.r) != nil {
+		return nil, fail(http.StatusForbidden, "cross_site", "a page of another site may change nothing here")
+	}
+	select {
+	case c.active <- struct{}{}:
+		defer func() { <-c.active }()
+	default:
+		return nil, fmt.Errorf("%w: the node serves %d requests at a time", admin.ErrUnavailable, maxRequests)
+	}
+	if c.caller, err = c.node.Admit(c.r); err != nil {
+		return nil, err
+	}
+	if c.resumeSession(); c.mustLogIn() && !route.public {
+		return nil, fail(http.StatusUnauthorized, "login_required", "log in with a user's name and password, a token or a certificate")
+	}
+	if out, err = route.serve(c); err == nil && route.method != http.MethodGet && !route.public && !route.frequent {
+		c.node.Changed()
+	}
+	return out, err
+}
+
+// reserve waits until the request may hold many messages. It may until it is answered, or calls release.
+func (c *call) reserve() error {
+	select {
+	case c.heavy <- struct{}{}:
+		c.reserved = true
+		return nil
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	}
+}
+
+func (c *call) release() {
+	if c.reserved {
+		<-c.heavy
+		c.reserved = false
+	}
+}
+
+func (c *call) connect(_ context.Context, address string) (net.Conn, error) {
+	return c.node.Dial(c.caller, address)
+}
+
+func (c *call) dialKafka() (*admin.Client, error) {
+	return admin.DialBy(c.ctx, &admin.Security{Connect: c.connect}, c.node.Address(), "duolog-http")
+}
+
+func (c *call) dialRocketMQ(ctx context.Context) (*client.Client, error) {
+	return client.DialKafka(ctx, c.connect, c.node.Address())
+}
+
+// byKafka gives a handler a client of Kafka's protocol. Each request has its own, so nothing is shared between callers.
+func byKafka[In, Out any](handle func(*call, *admin.Client, In) (Out, error)) func(*call, In) (Out, error) {
+	return func(c *call, in In) (out Out, err error) {
+		k, err := c.dialKafka()
+		if err != nil {
+			return out, err
+		}
+		defer k.Close()
+		return handle(c, k, in)
+	}
+}
+
+// byRocketMQ is the same for RocketMQ's protocol.
+func byRocketMQ[In, Out any](handle func(*call, *client.Client, In) (Out, error)) func(*call, In) (Out, error) {
+	return func(c *call, in In) (out Out, err error) {
+		r, err := c.dialRocketMQ(c.ctx)
+		if err != nil {
+			return out, err
+		}
+		defer func() { _ = r.Close() }() // every answer has arrived
+		return handle(c, r, in)
+	}
+}

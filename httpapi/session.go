@@ -1,0 +1,120 @@
+package httpapi
+
+import (
+	"cmp"
+	"crypto/rand"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/internal/lru"
+	"github.com/duolog/duolog/protocol/wire"
+)
+
+// maxSessions are kept. The one that was unused for longest makes way.
+const maxSessions = 10_000
+
+// sessions are the logins of browsers to this node, by their cookies. They end with the process.
+type sessions struct {
+	mu     sync.Mutex // guards the cache and its values
+	logins *lru.Cache[string, *broker.Login]
+}
+
+func newSessions() *sessions { return &sessions{logins: lru.New[string, *broker.Login](maxSessions)} }
+
+func (s *sessions) add(l broker.Login) (secret string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	secret = rand.Text()
+	s.logins.Add(secret, &l, 1)
+	return secret
+}
+
+// withLogin calls do if the request has the cookie of a session.
+func (c *call) withLogin(do func(*broker.Login)) {
+	cookie, err := c.r.Cookie(c.cookie("").Name)
+	if err != nil {
+		return
+	}
+	c.sessions.mu.Lock()
+	defer c.sessions.mu.Unlock()
+	if l, ok := c.sessions.logins.Get(cookie.Value); ok {
+		do(l)
+	}
+}
+
+// cookie has the port in its name, because browsers share cookies between the nodes of one host.
+func (c *call) cookie(secret string) *http.Cookie {
+	return &http.Cookie{
+		Name: "duolog" + (&url.URL{Host: c.r.Host}).Port(), Value: secret, Path: prefix,
+		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: c.r.TLS != nil || strings.HasPrefix(c.r.Header.Get("Origin"), "https:"),
+	}
+}
+
+func (c *call) resumeSession() {
+	c.withLogin(func(l *broker.Login) {
+		if c.r.Header.Get("Authorization") == "" && c.node.Holds(l) {
+			c.caller.Principal = l.Principal
+		}
+	})
+}
+
+func (c *call) mustLogIn() bool {
+	return c.caller.Principal == wire.Anonymous && c.node.LoginRequired()
+}
+
+type session struct {
+	Principal     string `json:"principal"`
+	LoggedIn      bool   `json:"loggedIn"`
+	LoginRequired bool   `json:"loginRequired"`
+	Permissions   bool   `json:"permissions"`
+	Version       string `json:"version"`
+	Node          int32  `json:"node"`
+	Bootstrap     string `json:"bootstrap"`
+	Kafka         string `json:"kafka"`
+	NameServer    string `json:"nameServer"`
+}
+
+func getSession(c *call, _ none) (session, error) {
+	s := session{
+		Principal: c.caller.Principal, LoggedIn: c.caller.Principal != wire.Anonymous, LoginRequired: c.mustLogIn(),
+		Permissions: c.node.HasPermissions(), Version: c.node.Version(), Node: c.node.NodeID(),
+	}
+	if s.LoginRequired {
+		return s, nil
+	}
+	first := map[broker.Protocol]string{}
+	for _, a := range slices.Backward(c.node.Addresses()) {
+		first[a.Protocol] = a.Advertised
+	}
+	s.Kafka, s.NameServer = first[broker.Kafka], cmp.Or(first[broker.NameServer], first[broker.RocketMQ])
+	s.Bootstrap = cmp.Or(s.Kafka, s.NameServer)
+	return s, nil
+}
+
+type credentials struct {
+	User     string `json:"user,omitempty"`
+	Password string `json:"password,omitempty"`
+	Token    string `json:"token,omitempty"`
+}
+
+func logIn(c *call, in struct{ Body credentials }) (session, error) {
+	login, err := c.node.LogIn(c.r, in.Body.User, in.Body.Password, in.Body.Token)
+	if err != nil {
+		return session{}, err
+	}
+	http.SetCookie(c.w, c.cookie(c.sessions.add(login)))
+	c.caller.Principal = login.Principal
+	return getSession(c, none{})
+}
+
+func logOut(c *call, _ none) (none, error) {
+	c.withLogin(func(l *broker.Login) { *l = broker.Login{} })
+	gone := c.cookie("")
+	gone.MaxAge = -1
+	http.SetCookie(c.w, gone)
+	return none{}, nil
+}

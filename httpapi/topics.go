@@ -1,0 +1,137 @@
+package httpapi
+
+import (
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/kraft/image"
+)
+
+type topicRow struct {
+	Name        string  `json:"name"`
+	Alias       string  `json:"alias,omitempty"`
+	Internal    bool    `json:"internal"`
+	Partitions  int     `json:"partitions"`
+	Records     int64   `json:"records"`
+	Bytes       int64   `json:"bytes"`
+	Rate        float64 `json:"rate"`
+	RetentionMs int64   `json:"retentionMs"`
+	Compacted   bool    `json:"compacted"`
+	MessageType string  `json:"messageType"`
+}
+
+type topicsQuery struct {
+	paging
+	Internal bool `query:"internal"`
+}
+
+func isInternal(t *image.Topic) bool { return t.Internal || t.Name == image.OffsetsTopic }
+
+func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
+	figures, silent := c.node.Topics(c.caller)
+	img := c.node.Image()
+	rows := make([]topicRow, 0, img.TopicCount())
+	for t := range img.Topics() {
+		if f := figures[t.Name]; (in.Internal || !isInternal(t)) && c.node.SeesTopic(c.caller, img, t.Name) {
+			rows = append(rows, topicRow{Name: t.Name, Alias: t.Alias, Internal: isInternal(t), Partitions: len(t.Queues), Records: f.Records, Bytes: f.Bytes, Rate: f.Rate})
+		}
+	}
+	p, err := pageOf(in.paging, rows, silent, func(r topicRow) string { return r.Name }, orders[topicRow]{
+		"partitions": by(func(r topicRow) int { return r.Partitions }),
+		"records":    by(func(r topicRow) int64 { return r.Records }),
+		"bytes":      by(func(r topicRow) int64 { return r.Bytes }),
+		"rate":       by(func(r topicRow) float64 { return r.Rate }),
+	})
+	for i := range p.Items {
+		row := &p.Items[i]
+		t, _ := img.Topic(row.Name)
+		s := t.Settings(c.node.TopicDefaults())
+		if row.RetentionMs, row.Compacted, row.MessageType = s.RetentionMs, s.Compact, s.MessageType; s.KeepAll {
+			row.RetentionMs = -1
+		}
+	}
+	return p, err
+}
+
+type ofTopic struct {
+	Topic string `path:"topic"`
+}
+
+// kafkaName is a topic's name as Kafka's protocol spells it. Callers may use that of either protocol.
+func (c *call) kafkaName(topic string) string {
+	if t, ok := c.node.Image().Resolve(topic); ok {
+		if name, ok := t.KafkaName(); ok {
+			return name
+		}
+	}
+	return topic
+}
+
+// rocketName is the same for RocketMQ's protocol.
+func (c *call) rocketName(topic string) string {
+	if t, ok := c.node.Image().Resolve(topic); ok {
+		if name, ok := t.RocketMQName(); ok {
+			return name
+		}
+	}
+	return topic
+}
+
+// described makes a verb's topic the result of a request.
+func described(t admin.Topic, err error) (admin.Topic, error) {
+	t.Partitions = array(t.Partitions)
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		p.Replicas, p.InSync = array(p.Replicas), array(p.InSync)
+	}
+	return t, err
+}
+
+type newTopic struct {
+	Name       string            `json:"name"`
+	Partitions int32             `json:"partitions,omitempty"`
+	Configs    map[string]string `json:"configs,omitempty"`
+}
+
+func createTopic(c *call, k *admin.Client, in struct{ Body newTopic }) (admin.Topic, error) {
+	if err := k.CreateTopic(c.ctx, admin.NewTopic(in.Body)); err != nil {
+		return admin.Topic{}, err
+	}
+	t, err := k.Describe(c.ctx, in.Body.Name)
+	if err != nil { // it was created all the same
+		t = admin.Topic{Name: in.Body.Name, Lacks: err.Error()}
+	}
+	return described(t, nil)
+}
+
+func getTopic(c *call, k *admin.Client, in ofTopic) (admin.Topic, error) {
+	return described(k.Describe(c.ctx, c.kafkaName(in.Topic)))
+}
+
+type topicChange struct {
+	ofTopic
+	Body struct {
+		changes
+		Partitions int32 `json:"partitions,omitempty"`
+	}
+}
+
+func alterTopic(c *call, k *admin.Client, in topicChange) (admin.Topic, error) {
+	return described(k.ChangeTopic(c.ctx, c.kafkaName(in.Topic), in.Body.Partitions, in.Body.list()))
+}
+
+func deleteTopic(c *call, k *admin.Client, in ofTopic) (none, error) {
+	return none{}, k.DeleteTopic(c.ctx, c.kafkaName(in.Topic))
+}
+
+func getTopicConfigs(c *call, k *admin.Client, in ofTopic) ([]admin.Config, error) {
+	return k.TopicConfigs(c.ctx, c.kafkaName(in.Topic))
+}
+
+type purge struct {
+	ofTopic
+	Partition *int32 `query:"partition"`
+	Before    *int64 `query:"before"`
+}
+
+func purgeTopic(c *call, k *admin.Client, in purge) (none, error) {
+	return none{}, k.PurgeTopic(c.ctx, c.kafkaName(in.Topic), valueOr(in.Partition, admin.AllPartitions), valueOr(in.Before, admin.Latest))
+}
