@@ -23,6 +23,7 @@ import (
 
 func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
+	completeRejoin(req)
 	host, err := f.consumerCoordinator(req)
 	if err != nil {
 		f.complaints.about(r.Conn, "a consumer was refused", "group", req.Group, "err", err)
@@ -42,6 +43,18 @@ func awaitHeard[R kafka.Response](r *kafka.Request, host *group.Host, h *group.C
 		}
 		return respond(heard), ctx.Err()
 	})
+}
+
+// defaultRebalanceTimeout is the default of max.poll.interval.ms in librdkafka and in Java's client.
+const defaultRebalanceTimeout = 5 * time.Minute
+
+// completeRejoin fills in a join that has a subscription and nothing else. librdkafka sends one if it has unsubscribed during a revocation and
+// subscribes again. Apache Kafka refuses it, which is fatal for the consumer. It has left the group and owns nothing, so it can safely join.
+func completeRejoin(req *kmsg.ConsumerGroupHeartbeatRequest) {
+	subscribes := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
+	if req.MemberEpoch == 0 && subscribes && req.RebalanceTimeoutMillis == -1 && req.Topics == nil {
+		req.RebalanceTimeoutMillis, req.Topics = int32(defaultRebalanceTimeout.Milliseconds()), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	}
 }
 
 func (f *Front) consumerCoordinator(req *kmsg.ConsumerGroupHeartbeatRequest) (*group.Host, error) {

@@ -116,6 +116,18 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 	}
 }
 
+// librdkafka joins with nothing but its subscription after it has unsubscribed during a revocation.
+func TestAJoinWithASubscriptionAloneIsTaken(t *testing.T) {
+	t.Parallel()
+	n := openGroupNode(t, Options{Groups: quickGroups()})
+	n.node.create("orders", 4)
+	n.loaded()
+	r := beat(t, n.dial(), consumerHeartbeat("a", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis, r.Topics = -1, nil }))
+	if r.ErrorCode != none || assigned(r) != "0 1 2 3" {
+		t.Errorf("%+v, want all partitions", r)
+	}
+}
+
 // TestConsumerGroupsAreDescribed: by the requests for them and not by the others, and listed by type and state.
 func TestConsumerGroupsAreDescribed(t *testing.T) {
 	t.Parallel()
