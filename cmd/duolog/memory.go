@@ -12,15 +12,11 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// idleGOGC lets the heap grow by half between collections while it is small; the runtime's 100 would cost an idle node
-// memory that it does not need, and a busy one is bounded by the memory limit anyway.
-const idleGOGC = 50
-
 // limitMemory makes the collector respect what the machine or the control group grants, unless the environment says
 // otherwise by GOMEMLIMIT or GOGC, and returns how much the process may take.
 func limitMemory(log *slog.Logger) int64 {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(idleGOGC)
+		paceCollector()
 	}
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
 		return limit // GOMEMLIMIT

@@ -50,6 +50,8 @@ const (
 	pingWait  = 20 * time.Second
 	// pingsApart is how often clients may ask that.
 	pingsApart = time.Second
+	// callWorkers goroutines serve call after call, so their stacks need not grow each time. Further calls get new ones.
+	callWorkers = 128
 	// handshakeTime bounds the wait for HTTP/2's first frames.
 	handshakeTime = 10 * time.Second
 )
@@ -77,6 +79,7 @@ func NewServer(front *rocketcompat.Front, o Options) *Server {
 	}
 	s.grpc = grpc.NewServer(
 		grpc.Creds(accepted{}), grpc.MaxRecvMsgSize(o.MaxRequestBytes), grpc.MaxConcurrentStreams(uint32(o.MaxCalls)),
+		grpc.NumStreamWorkers(callWorkers),
 		grpc.ConnectionTimeout(handshakeTime), grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: o.IdleTimeout, Time: pingAfter, Timeout: pingWait}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingsApart, PermitWithoutStream: true}),
