@@ -14,48 +14,58 @@ import (
 	"math/big"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// key finds the key that a token names. One without a name is good for a set of one key.
+// fetchedKeys is the outcome of the last attempt to fetch the keys. It does not change.
+type fetchedKeys struct {
+	keys map[string]crypto.PublicKey // the old ones stay while new ones can't be had
+	at   time.Time
+	err  error
+}
+
+// find looks a key up. A token that names none is good for a set of one key.
+func (f *fetchedKeys) find(id string) (crypto.PublicKey, bool) {
+	if id == "" && len(f.keys) == 1 {
+		for _, key := range f.keys {
+			return key, true
+		}
+	}
+	key, ok := f.keys[id]
+	return key, ok
+}
+
+// key finds the key that a token names. A token with a known key never waits for another one's fetch: anybody can start one.
 func (c *Checker) key(id string) (crypto.PublicKey, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	find := func() (crypto.PublicKey, bool) {
-		if id == "" && len(c.keys) == 1 {
-			for _, key := range c.keys {
-				return key, true
-			}
-		}
-		key, ok := c.keys[id]
-		return key, ok
-	}
-	age := c.opts.Now().Sub(c.fetched)
-	key, known := find()
-	if known && age < c.opts.Refresh {
+	last := c.last.Load()
+	if key, known := last.find(id); !known {
+		c.fetching.Lock()
+	} else if c.opts.Now().Sub(last.at) < c.opts.Refresh || !c.fetching.TryLock() {
 		return key, nil
 	}
-	if age >= leastAge || c.keys == nil {
-		fetched, err := c.fetch()
-		if c.fetched = c.opts.Now(); err == nil {
-			c.keys = fetched
-		} else if !known { // the old ones are good while new ones can't be had
-			return nil, fmt.Errorf("%w: no keys can be had from %s: %w", ErrToken, c.opts.Keys, err)
+	defer c.fetching.Unlock()
+	if last = c.last.Load(); c.opts.Now().Sub(last.at) >= leastAge {
+		keys, err := c.fetch()
+		if err != nil {
+			keys = last.keys
 		}
-		if key, known = find(); known {
-			return key, nil
-		}
+		last = &fetchedKeys{keys, c.opts.Now(), err}
+		c.last.Store(last)
 	}
-	if known {
+	if key, known := last.find(id); known {
 		return key, nil
+	}
+	if last.err != nil {
+		return nil, refuse("no keys can be had from %s: %w", c.opts.Keys, last.err)
 	}
 	return nil, refuse("its key %.100q is not among those of %s", id, c.opts.Keys)
 }
 
 func (c *Checker) fetch() (map[string]crypto.PublicKey, error) {
-	if path, local := strings.CutPrefix(c.opts.Keys, "file://"); local {
-		text, err := vfs.ReadFile(c.opts.FS, path, maxKeysBytes)
+	if path, local := strings.CutPrefix(c.opts.Keys, "file:"); local {
+		text, err := vfs.ReadFile(c.opts.FS, strings.TrimPrefix(path, "//"), maxKeysBytes)
 		if err != nil {
 			return nil, err
 		}

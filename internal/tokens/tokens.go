@@ -7,7 +7,6 @@
 package tokens
 
 import (
-	"crypto"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -16,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/duolog/duolog/internal/vfs"
@@ -50,9 +50,8 @@ var ErrToken = errors.New("the token is refused")
 type Checker struct {
 	opts Options
 
-	mu      sync.Mutex // guards what follows; held while the keys are fetched
-	keys    map[string]crypto.PublicKey
-	fetched time.Time
+	fetching sync.Mutex // held while the keys are fetched
+	last     atomic.Pointer[fetchedKeys]
 }
 
 // New makes a checker. It fetches nothing yet.
@@ -75,7 +74,9 @@ func New(o Options) *Checker {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Checker{opts: o}
+	c := &Checker{opts: o}
+	c.last.Store(&fetchedKeys{})
+	return c
 }
 
 func refuse(format string, args ...any) error {

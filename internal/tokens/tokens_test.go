@@ -147,3 +147,51 @@ func TestKeysAreReplaced(t *testing.T) {
 	served, now = "", now.Add(2*time.Hour)
 	must.OK(t, check("fresh", fresh))
 }
+
+// TestKnownKeysDoNotWait: while the keys are fetched for a token with an unknown one, other tokens are checked.
+func TestKnownKeysDoNotWait(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must.OK(t, err)
+	now, claims := time.Unix(1_000_000, 0), map[string]any{"sub": "alice", "exp": 2_000_000}
+	good, set := token(t, "ES256", "e", key, claims), keySet(t, map[string]crypto.Signer{"e": key})
+	meanwhile := make(chan func(), 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		(<-meanwhile)()
+		_, _ = w.Write([]byte(set))
+	}))
+	defer server.Close()
+	c := New(Options{Keys: server.URL, Now: func() time.Time { return now }})
+	check := func() {
+		if _, _, err := c.Check(good); err != nil {
+			t.Error(err)
+		}
+	}
+	meanwhile <- func() {}
+	check()
+	now = now.Add(2 * time.Hour)
+	meanwhile <- check
+	if _, _, err := c.Check(token(t, "ES256", "unknown", key, claims)); err == nil || !strings.Contains(err.Error(), "not among those") {
+		t.Errorf("a token with an unknown key: %v", err)
+	}
+}
+
+// FuzzTokens: no token is taken whose header and claims the key has not signed, and no set of keys causes a panic.
+func FuzzTokens(f *testing.F) {
+	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), []byte("the same key in all the workers."))
+	must.OK(f, err)
+	file, set := filepath.Join(f.TempDir(), "keys.json"), keySet(f, map[string]crypto.Signer{"e": key})
+	must.OK(f, os.WriteFile(file, []byte(set), 0o600))
+	c := New(Options{Keys: "file:" + file, Now: func() time.Time { return time.Unix(1000, 0) }})
+	good := token(f, "ES256", "e", key, map[string]any{"sub": "alice", "exp": 2000})
+	signed := good[:strings.LastIndex(good, ".")+1]
+	f.Add(good, set)
+	f.Add(signed, `{"keys":[{"kty":"RSA","n":"AQAB","e":""}]}`)
+	f.Fuzz(func(t *testing.T, given, set string) {
+		if user, _, err := c.Check(given); err == nil && !strings.HasPrefix(given, signed) || err != nil && given == good {
+			t.Errorf("user %q, %v", user, err)
+		}
+		if keys, err := parseKeys([]byte(set)); (err == nil) != (len(keys) > 0) {
+			t.Errorf("%d keys, %v", len(keys), err)
+		}
+	})
+}
