@@ -2,12 +2,16 @@ package broker
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
+
+	"github.com/duolog/duolog/kraft/authorizer"
+	"github.com/duolog/duolog/protocol/wire"
 )
 
 // openToOthers are the listeners at which clients of other machines may do everything without showing who they are.
 func (o *Options) openToOthers() (names []string) {
-	if o.Permissions.On {
+	if o.Permissions.On && !slices.Contains(authorizer.ParsePrincipals(o.Permissions.SuperUsers), wire.Anonymous) {
 		return nil
 	}
 	for _, l := range o.Listeners {
@@ -23,7 +27,7 @@ func (o *Options) takesAnonymous(l Listener) bool {
 	known := l.SASL || l.TLS && o.tlsOf(l).ClientAuth == ownCertificate
 	switch l.Protocol {
 	case RocketMQ, NameServer, GRPC:
-		known = o.Signatures.Required || o.RocketMQTLS.Mode == enforcing && o.RocketMQTLS.ClientAuth == ownCertificate
+		known = o.Signatures.Required || o.RocketMQTLS.Mode == enforcing && o.RocketMQTLS.ClientAuth == ownCertificate && o.RocketMQTLS.CheckClients
 	case HTTP:
 		return !known && o.APIAccess == accessOpen
 	case Controller:

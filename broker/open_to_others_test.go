@@ -18,7 +18,10 @@ func TestOpenToOthers(t *testing.T) {
 		{"listeners=SSL://:1 ssl.keystore.location=node.pem", "SSL"},
 		{"listeners=SSL://:1 ssl.keystore.location=node.pem ssl.truststore.location=ca.pem ssl.client.auth=required", ""},
 		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require", "ROCKETMQ"},
-		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing", ""},
+		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing", "ROCKETMQ"}, // any certificate will do
+		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing tls.server.authClient=true", ""},
+		{"listeners=ROCKETMQ://:1,GRPC://:2 authenticationEnabled=true rocketmq.password.key.file=key", ""},
+		{"listeners=PLAINTEXT://:1 super.users=User:ANONYMOUS authorizer.class.name=" + standardAuthorizer, "PLAINTEXT"},
 		{"listeners=PLAINTEXT://:1 authorizer.class.name=" + standardAuthorizer, ""},
 	} {
 		var given []GivenSetting

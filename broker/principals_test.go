@@ -3,6 +3,8 @@ package broker
 import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/duolog/duolog/internal/must"
@@ -66,4 +68,27 @@ func TestNamesInCertificates(t *testing.T) {
 	if got, err := distinguishedName([]byte("no name")); err == nil {
 		t.Errorf("no name is read as %s", got)
 	}
+}
+
+// FuzzPrincipals: no rule and no certificate causes a panic, and a common name can't pass for several attributes.
+func FuzzPrincipals(f *testing.F) {
+	f.Add(`RULE:^CN=(.*?),.*$/a\$1$12\/$3/L, DEFAULT`, "alice,OU=ops", []byte("0\x0c1\x0a0\x08\x06\x03U\x04\x03\x13\x01a"))
+	f.Add("RULE:(a)|(b)/$2$/U", `a\`, []byte{})
+	escaped := regexp.MustCompile(`(?s)\\.`)
+	f.Fuzz(func(t *testing.T, text, common string, subject []byte) {
+		rules, _ := parsePrincipalRules(text)
+		if name, err := distinguishedName(subject); err == nil {
+			_, _ = rules.apply(name)
+		}
+		der, err := asn1.Marshal(pkix.Name{CommonName: common, Organization: []string{"Shop"}}.ToRDNSequence())
+		if err != nil || common == "" {
+			return
+		}
+		name, err := distinguishedName(der)
+		must.OK(t, err)
+		if bare := escaped.ReplaceAllString(name, ""); strings.Count(bare, ",") != 1 || strings.Count(bare, "=") != 2 || strings.Contains(bare, "+") {
+			t.Errorf("common name %q makes %s", common, name)
+		}
+		_, _ = rules.apply(name)
+	})
 }

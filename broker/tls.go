@@ -48,13 +48,13 @@ const (
 const sslSettings = "ssl."
 
 // tlsOf is what secures a listener. What is said of all listeners together is meant for clients where these are served by TLS: it must not let
-// anybody join as a node.
+// anybody join as a node. As in Kafka (KIP-684), clients that log in are asked for a certificate only by the listener's own setting.
 func (o *Options) tlsOf(l Listener) TLS {
 	if l.OwnTLS != nil {
 		return *l.OwnTLS
 	}
 	t := o.TLS
-	if l.Protocol == Controller && slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS && l.Protocol != Controller }) {
+	if l.SASL || l.Protocol == Controller && slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS && l.Protocol != Controller }) {
 		t.ClientAuth = ""
 	}
 	return t
@@ -154,6 +154,9 @@ func (o *Options) secureClients(l Listener) (*clientTLS, error) {
 		return nil, nil
 	}
 	t := o.tlsOf(l)
+	if l.SASL && t.ClientAuth == "" && o.TLS.ClientAuth == ownCertificate {
+		o.Logger.Warn("ssl.client.auth does not hold where clients log in; listener.name."+strings.ToLower(l.Name)+".ssl.client.auth asks them for a certificate", "listener", l.Name)
+	}
 	asks := map[string]tls.ClientAuthType{anyCertificate: tls.VerifyClientCertIfGiven, ownCertificate: tls.RequireAndVerifyClientCert}[t.ClientAuth]
 	if err := t.incomplete(l, asks != tls.NoClientCert); err != nil {
 		return nil, err
@@ -200,7 +203,7 @@ func (c *clientTLS) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.Certificates, config.ClientCAs = []tls.Certificate{now.Own}, now.Roots
+	config.Certificates, config.ClientCAs = now.All, now.Roots
 	return config, nil
 }
 

@@ -30,8 +30,9 @@ type Text struct {
 // Loaded are credentials that can be used.
 type Loaded struct {
 	Own    tls.Certificate
-	Source string         // where the certificate stands
-	Roots  *x509.CertPool // nil: no authorities are given
+	All    []tls.Certificate // Own first; a server chooses among them by the name that a client asks for (SNI)
+	Source string            // where the certificate stands
+	Roots  *x509.CertPool    // nil: no authorities are given
 }
 
 // ErrExpired says that a certificate has ended.
@@ -49,20 +50,63 @@ func (l *Loaded) expired() error {
 
 // load reads credentials, and says what is wrong with them.
 func (c *Credentials) load(ends End) (*Loaded, error) {
-	own, err := c.own()
+	all, err := c.all()
 	if err != nil {
 		return nil, err
 	}
-	for _, usage := range ends.usages {
-		if allowed := own.Leaf.ExtKeyUsage; len(allowed) > 0 && !slices.Contains(allowed, usage) && !slices.Contains(allowed, x509.ExtKeyUsageAny) {
-			return nil, fmt.Errorf("the certificate in %s is not for %s", c.Chain.Source, ends.needs)
+	for _, own := range all {
+		for _, usage := range ends.usages {
+			if allowed := own.Leaf.ExtKeyUsage; len(allowed) > 0 && !slices.Contains(allowed, usage) && !slices.Contains(allowed, x509.ExtKeyUsageAny) {
+				return nil, fmt.Errorf("the certificate in %s is not for %s", c.Chain.Source, ends.needs)
+			}
 		}
 	}
-	l := &Loaded{Own: own, Source: c.Chain.Source}
+	l := &Loaded{Own: all[0], All: all, Source: c.Chain.Source}
 	if c.Authorities != (Text{}) {
 		l.Roots, err = c.Authorities.pool()
 	}
 	return l, err
+}
+
+// all are the certificates with their keys. PEM may have several keys, each with its certificate, in any order.
+func (c *Credentials) all() ([]tls.Certificate, error) {
+	keys := c.Key.blocks("PRIVATE KEY")
+	if len(keys) < 2 {
+		own, err := c.own()
+		return []tls.Certificate{own}, err
+	}
+	var known []*x509.Certificate
+	for _, block := range c.Chain.blocks("CERTIFICATE") {
+		one, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("a certificate in %s can't be read: %w", c.Chain.Source, err)
+		}
+		known = append(known, one)
+	}
+	var all []tls.Certificate
+	for i, block := range keys {
+		key, err := c.Key.open(block)
+		if err != nil {
+			return nil, err
+		}
+		own, ok := pairOf(key, known)
+		if !ok {
+			return nil, fmt.Errorf("key %d of %d in %s has no certificate in %s", i+1, len(keys), c.Key.Source, c.Chain.Source)
+		}
+		all = append(all, own)
+	}
+	return all, nil
+}
+
+// pairOf finds the certificate of a key in PEM.
+func pairOf(key []byte, known []*x509.Certificate) (tls.Certificate, bool) {
+	for _, leaf := range known {
+		if own, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw}), key); err == nil {
+			own.Certificate = chainOf(leaf, known)
+			return own, true
+		}
+	}
+	return tls.Certificate{}, false
 }
 
 // own is the certificate with its key.
@@ -90,6 +134,10 @@ func (t *Text) key() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return t.open(block)
+}
+
+func (t *Text) open(block *pem.Block) ([]byte, error) {
 	const without = "write it without: openssl pkey -in OLD -out NEW"
 	switch {
 	case strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
@@ -122,16 +170,20 @@ func (t *Text) pool() (*x509.CertPool, error) {
 	return pool, nil
 }
 
+// blocks are the PEM blocks of a kind.
+func (t *Text) blocks(kind string) (all []*pem.Block) {
+	for block, rest := pem.Decode([]byte(t.Text)); block != nil; block, rest = pem.Decode(rest) {
+		if strings.HasSuffix(block.Type, kind) {
+			all = append(all, block)
+		}
+	}
+	return all
+}
+
 // find looks for the first PEM block of a kind, and says what is there in its place.
 func (t *Text) find(kind string) (*pem.Block, error) {
-	for rest := []byte(t.Text); ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		if strings.HasSuffix(block.Type, kind) {
-			return block, nil
-		}
+	if all := t.blocks(kind); len(all) > 0 {
+		return all[0], nil
 	}
 	if strings.HasPrefix(t.Text, "\xfe\xed\xfe\xed") {
 		return nil, fmt.Errorf("%s is a Java keystore (JKS), and PKCS12 or PEM is needed: "+

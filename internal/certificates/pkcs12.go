@@ -31,10 +31,16 @@ func (t *Text) keystore() (own tls.Certificate, err error) {
 	if own.Leaf == nil {
 		return own, fmt.Errorf("the key in %s has no certificate there", t.Source)
 	}
-	for c := own.Leaf; c != nil && len(own.Certificate) < len(all); c = issuer(all, c) {
-		own.Certificate = append(own.Certificate, c.Raw)
-	}
+	own.Certificate = chainOf(own.Leaf, all)
 	return own, nil
+}
+
+// chainOf is a certificate and those that lead to its authority.
+func chainOf(leaf *x509.Certificate, all []*x509.Certificate) (chain [][]byte) {
+	for c := leaf; c != nil && len(chain) < len(all); c = issuer(all, c) {
+		chain = append(chain, c.Raw)
+	}
+	return chain
 }
 
 func isPair(key any, c *x509.Certificate) bool {

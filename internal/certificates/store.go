@@ -11,8 +11,10 @@
 package certificates
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 )
@@ -115,10 +117,10 @@ func (s *Store) complain(what string, err error) {
 	}
 }
 
-// Ends is when the certificate does that is shown now.
+// Ends is when the first of the certificates does that are shown now.
 func (s *Store) Ends() time.Time {
 	_, _ = s.Current() // it may have been replaced; the log knows what is wrong
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.now.Ends()
+	return slices.MinFunc(s.now.All, func(a, b tls.Certificate) int { return a.Leaf.NotAfter.Compare(b.Leaf.NotAfter) }).Leaf.NotAfter
 }
