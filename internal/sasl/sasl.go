@@ -36,6 +36,15 @@ func Mechanisms() []string {
 // Users finds what is kept of a user's password.
 type Users func(user string, m scram.Mechanism) (scram.Credential, bool)
 
+// Has says whether a user has a password, for any mechanism.
+func (u Users) Has(user string) bool {
+	_, known := u(user, scram.SHA256)
+	if !known {
+		_, known = u(user, scram.SHA512)
+	}
+	return known
+}
+
 // Exchange is one login.
 type Exchange interface {
 	// Next takes a message of the client's and returns the answer. After an error there is no next one.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/scram"
@@ -163,9 +164,13 @@ func FuzzLogins(f *testing.F) {
 	f.Add(uint8(0), []byte("\x00alice\x00pencil"), []byte(""))
 	f.Add(uint8(1), []byte("n,,n=alice,r=abc"), []byte("c=biws,r=abc,p=AAAA"))
 	f.Add(uint8(2), []byte("n,a=alice,n=alice,r=abc,tokenauth=true"), []byte("c=biws,r=abc,x=1,p="))
+	f.Add(uint8(3), []byte("n,a=alice,\x01auth=Bearer abc\x01\x01"), []byte("\x01"))
 	users := people(f, map[string]string{"alice": fmt.Sprint("not to be guessed ", 1<<40)})
 	f.Fuzz(func(t *testing.T, mechanism uint8, first, second []byte) {
-		x := Begin(Mechanisms()[int(mechanism)%3], users)
+		x := BeginOAuth(func(string) (string, time.Time, error) { return "alice", time.Time{}, ErrPassword })
+		if name := Mechanisms()[int(mechanism)%len(Mechanisms())]; name != OAuthBearer {
+			x = Begin(name, users)
+		}
 		if _, err := x.Next(first); err == nil {
 			_, _ = x.Next(second)
 		}

@@ -72,10 +72,21 @@ func (s *Server) logIn(conn *Conn, frame wire.Frame, row *served, h Header, body
 		return true, fmt.Errorf("%w: the client sends %s, and has yet to log in; is it set to a security protocol with SASL?", wire.ErrLogin, row.api.Key.Name())
 	case h.Key == keySASLHandshake && (l.user == "" || l.session() > 0 && now.Sub(l.since) >= sessionLeast):
 		return true, s.beginLogin(conn, frame, row, h, body)
-	case l.user != "" && l.session() > 0 && now.Sub(l.since) > l.session():
-		return true, fmt.Errorf("%w: %s has not done so again in time (connections.max.reauth.ms)", wire.ErrLogin, l.user)
+	case l.user != "":
+		return false, l.check()
 	}
 	return false, nil
+}
+
+// check says why a login holds no longer. A new password ends none: the user's clients get it one after the other.
+func (l *login) check() error {
+	if session := l.session(); session > 0 && time.Since(l.since) > session {
+		return fmt.Errorf("%w: %s has not done so again in time (connections.max.reauth.ms)", wire.ErrLogin, l.user)
+	}
+	if l.mechanism != sasl.OAuthBearer && !l.Users.Has(l.user) {
+		return fmt.Errorf("%w: user %s was removed", wire.ErrLogin, l.user)
+	}
+	return nil
 }
 
 func (s *Server) beginLogin(conn *Conn, frame wire.Frame, row *served, h Header, body []byte) error {
@@ -164,6 +175,7 @@ func (l *login) next(conn *Conn, message []byte) ([]byte, error) {
 		}
 		l.user, l.exchange, l.since = user, nil, time.Now()
 		conn.wire.SetPrincipal("User:" + user)
+		conn.wire.CheckLoginBy(l.check)
 		conn.wire.LimitFrames(0)
 	}
 	if answer == nil {

@@ -61,6 +61,10 @@ func (c *Conn) read() error {
 		if err != nil {
 			return err
 		}
+		if err := c.wire.CheckLogin(); err != nil {
+			frame.Release()
+			return err
+		}
 		command, err := Decode(frame.Bytes)
 		if err != nil {
 			frame.Release()

@@ -12,7 +12,7 @@ import (
 
 // Conn is one client connection.
 //
-// The handler's goroutine owns the reading side (in, framesRead, tool, who, principal). It sets stream before the first reply is queued. The writing side and the flags are guarded
+// The handler's goroutine owns the reading side (in, framesRead, tool, who, principal, login). It sets stream before the first reply is queued. The writing side and the flags are guarded
 // by mu, which is never held across a read, a write or a wait; under it, the budget's lock may be taken, never the reverse.
 type Conn struct {
 	listener *Listener
@@ -30,6 +30,7 @@ type Conn struct {
 	tool       bool         // has sent the preface
 	who        fmt.Stringer // nil until Describe
 	principal  string
+	login      func() error // see CheckLoginBy
 
 	writer func() // write
 
@@ -85,6 +86,17 @@ func (c *Conn) Identity() (principal string, who fmt.Stringer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.principal, c.who
+}
+
+// CheckLoginBy names what CheckLogin asks, for a connection that goes on in another protocol than that of its login.
+func (c *Conn) CheckLoginBy(check func() error) { c.login = check }
+
+// CheckLogin says why the client's login holds no longer. It is for the goroutine that reads requests.
+func (c *Conn) CheckLogin() error {
+	if c.login == nil {
+		return nil
+	}
+	return c.login()
 }
 
 // Go runs f, which answers a request, on a goroutine. The handler must not return before f has.
