@@ -42,7 +42,8 @@ func (a *API) Disconnect(ctx context.Context, c Caller, node int32, address neti
 	if _, ok := a.Image().Node(image.NodeID(node)); !ok {
 		return fmt.Errorf("node %d %w", node, ErrNotFound)
 	}
-	a.b.authorizer.Changes(c.client(), "Disconnect", address.String())
+	granted := a.b.authorizer.Settings().Decide(a.Image(), c.client(), image.Alter, image.ClusterResource, image.ClusterName)
+	a.b.authorizer.Changes(c.client(), "Disconnect", address.String(), granted)
 	found, err := a.ask(ctx, image.NodeID(node), question{Disconnect: address})
 	switch {
 	case err != nil:

@@ -119,9 +119,8 @@ func (f *Front) apis() []kafka.API {
 // clients and tools know those answers, while a closed connection looks to them like a broken network.
 func (f *Front) apisWithoutFeature() []kafka.API {
 	const (
-		noLogins = "there are no delegation tokens: refused with "
 		noACLs   = "where permissions are off: SECURITY_DISABLED"
-		noTokens = noLogins + "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"
+		noTokens = "there are no delegation tokens: DELEGATION_TOKEN_AUTH_DISABLED, and DELEGATION_TOKEN_REQUEST_NOT_ALLOWED for anonymous clients"
 	)
 	return []kafka.API{
 		{Key: kmsg.SASLHandshake, Min: 0, Max: 1, Handle: f.saslHandshake, Note: "at listeners without SASL: ILLEGAL_SASL_STATE"},

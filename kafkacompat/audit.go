@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/duolog/duolog/protocol/kafka"
 )
 
 // changing are the requests by which administrators change something. The log tells who made them, once they were allowed.
@@ -16,15 +14,13 @@ var changing = map[kmsg.Key]bool{
 	kmsg.AlterConfigs: true, kmsg.IncrementalAlterConfigs: true, kmsg.DeleteGroups: true, kmsg.OffsetDelete: true,
 	kmsg.CreateACLs: true, kmsg.DeleteACLs: true, kmsg.AlterUserSCRAMCredentials: true, kmsg.AlterClientQuotas: true,
 	kmsg.AddRaftVoter: true, kmsg.RemoveRaftVoter: true, kmsg.UnregisterBroker: true, kmsg.UpdateFeatures: true, kmsg.WriteTxnMarkers: true,
+	kmsg.ElectLeaders: true, kmsg.AlterShareGroupOffsets: true, kmsg.DeleteShareGroupOffsets: true,
 }
 
-func (f *Front) note(handle kafka.Handler) kafka.Handler {
-	return func(r *kafka.Request) kafka.Reply {
-		if a := f.rightsOf(r.Conn); a != nil {
-			request := r.Body
-			a.to.Changes(a.who, kmsg.NameForKey(request.Key()), strings.Join(subjects(reflect.ValueOf(request).Elem()), ","))
-		}
-		return handle(r)
+// note logs a change, unless the guard has refused all of it.
+func (a *rights) note(request kmsg.Request) {
+	if a.granted.Allowed && changing[kmsg.Key(request.Key())] {
+		a.to.Changes(a.who, kmsg.NameForKey(request.Key()), strings.Join(subjects(reflect.ValueOf(request).Elem()), ","), a.granted)
 	}
 }
 
@@ -32,7 +28,7 @@ func (f *Front) note(handle kafka.Handler) kafka.Handler {
 const maxNamed = 5
 
 // namedBy are the fields that say what a request is about.
-var namedBy = []string{"Topic", "TopicNames", "ResourceName", "Group", "Groups", "Name"}
+var namedBy = []string{"Topic", "TopicNames", "ResourceName", "Group", "GroupID", "Groups", "Name", "Principal"}
 
 // subjects are the first names in a request.
 func subjects(v reflect.Value) (names []string) {

@@ -29,7 +29,11 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 		f.complaints.about(r.Conn, "a consumer was refused", "group", req.Group, "err", err)
 		return kafka.Now(heardResponse(group.Heard{Err: err}))
 	}
-	return awaitHeard(r, host, consumerHeartbeatOf(req), heardResponse)
+	beat := consumerHeartbeatOf(req)
+	if a := f.rightsOf(r.Conn); a != nil {
+		beat.Viewer = viewer{f, a.who}
+	}
+	return awaitHeard(r, host, beat, heardResponse)
 }
 
 // awaitHeard gives the heartbeat of a member of a consumer group or a share group to the coordinator, and responds with its answer.

@@ -1,39 +1,46 @@
 package kafkacompat
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/protocol/kafka"
+	"github.com/duolog/duolog/protocol/wire"
 )
 
 // CreateDelegationToken and DescribeDelegationToken, v0-v3, RenewDelegationToken and ExpireDelegationToken, v0-v2:
-// DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, as from Apache Kafka on a listener without logins.
+// all are refused, as by an Apache Kafka without delegation.token.secret.key.
 
-func (f *Front) createDelegationToken(*kafka.Request) kafka.Reply {
+func noTokensFor(r *kafka.Request) Code {
+	if r.Conn.Principal() == wire.Anonymous {
+		return tokenRequestNotAllowed
+	}
+	return tokensDisabled
+}
+
+func (f *Front) createDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
-	resp.ErrorCode, resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = tokenRequestNotAllowed, -1, -1, -1
-	resp.PrincipalType, resp.PrincipalName = anonymous()
-	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = anonymous()
+	resp.ErrorCode, resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = noTokensFor(r), -1, -1, -1
+	resp.PrincipalType, resp.PrincipalName, _ = strings.Cut(r.Conn.Principal(), ":")
+	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = resp.PrincipalType, resp.PrincipalName
 	return kafka.Now(resp)
 }
 
-// anonymous is what Kafka calls a client that has not logged in.
-func anonymous() (kind, name string) { return "User", "ANONYMOUS" }
-
-func (f *Front) renewDelegationToken(*kafka.Request) kafka.Reply {
+func (f *Front) renewDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrRenewDelegationTokenResponse()
-	resp.ErrorCode, resp.ExpiryTimestamp = tokenRequestNotAllowed, -1
+	resp.ErrorCode, resp.ExpiryTimestamp = noTokensFor(r), -1
 	return kafka.Now(resp)
 }
 
-func (f *Front) expireDelegationToken(*kafka.Request) kafka.Reply {
+func (f *Front) expireDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrExpireDelegationTokenResponse()
-	resp.ErrorCode, resp.ExpiryTimestamp = tokenRequestNotAllowed, -1
+	resp.ErrorCode, resp.ExpiryTimestamp = noTokensFor(r), -1
 	return kafka.Now(resp)
 }
 
-func (f *Front) describeDelegationToken(*kafka.Request) kafka.Reply {
+func (f *Front) describeDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
-	resp.ErrorCode = tokenRequestNotAllowed
+	resp.ErrorCode = noTokensFor(r)
 	return kafka.Now(resp)
 }

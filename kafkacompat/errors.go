@@ -69,6 +69,7 @@ const (
 	storageError                Code = 56
 	logDirNotFound              Code = 57
 	unknownProducerID           Code = 59
+	tokensDisabled              Code = 61 // DELEGATION_TOKEN_AUTH_DISABLED
 	tokenRequestNotAllowed      Code = 64 // DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
 	nonEmptyGroup               Code = 68
 	groupIDNotFound             Code = 69

@@ -35,6 +35,8 @@ type rights struct {
 	to    *authorizer.Authorizer
 	img   *image.Image
 	who   authorizer.Client
+
+	granted authorizer.Decision // the last one that allowed something
 }
 
 // rightsOf is nil where nobody is asked, because permissions are off. It is for the goroutine that reads requests: a client may log in anew.
@@ -43,7 +45,7 @@ func (f *Front) rightsOf(c *kafka.Conn) *rights {
 	if to == nil || !to.Settings().On {
 		return nil
 	}
-	return &rights{f, to, f.node.Image(), authorizer.Client{Principal: c.Principal(), Address: c.RemoteAddr().Addr(), Listener: c.Listener()}}
+	return &rights{front: f, to: to, img: f.node.Image(), who: authorizer.Client{Principal: c.Principal(), Address: c.RemoteAddr().Addr(), Listener: c.Listener()}}
 }
 
 // guarded puts guards before the handlers of a table.
@@ -52,9 +54,6 @@ func (f *Front) guarded(apis []kafka.API) ([]kafka.API, error) {
 		g, known := guards[apis[i].Key]
 		if !known {
 			return nil, fmt.Errorf("%s has no guard: who may use it?", apis[i].Key.Name())
-		}
-		if changing[apis[i].Key] {
-			apis[i].Handle = f.note(apis[i].Handle)
 		}
 		if g.ask != nil {
 			apis[i].Handle = f.guard(g, apis[i].Handle)
@@ -75,7 +74,9 @@ func (f *Front) guard(g guard, handle kafka.Handler) kafka.Handler {
 			return kafka.Close(ruling.closes)
 		case ruling.answer != nil:
 			return kafka.Now(ruling.answer)
-		case ruling.amends == nil:
+		}
+		a.note(r.Body)
+		if ruling.amends == nil {
 			return handle(r)
 		}
 		return handle(r).Then(func(answer kafka.Response) (kafka.Response, error) {
@@ -88,7 +89,15 @@ func (f *Front) guard(g guard, handle kafka.Handler) kafka.Handler {
 }
 
 func (a *rights) may(o image.Operation, t image.ResourceType, name string) bool {
-	return a.to.May(a.img, a.who, o, t, name)
+	return a.allows(a.to.Ask(a.img, a.who, o, t, name))
+}
+
+// allows keeps a decision for the audit log.
+func (a *rights) allows(d authorizer.Decision) bool {
+	if d.Allowed {
+		a.granted = d
+	}
+	return d.Allowed
 }
 
 // sees is may for what is only left out of an answer.
@@ -101,7 +110,7 @@ func (a *rights) cluster(o image.Operation) bool {
 }
 
 func (a *rights) seesCluster(o image.Operation) bool {
-	return a.sees(o, image.ClusterResource, image.ClusterName)
+	return a.allows(a.to.Settings().Decide(a.img, a.who, o, image.ClusterResource, image.ClusterName))
 }
 
 // topic is what rules call a topic that Kafka's clients name so: its own name.
@@ -130,22 +139,27 @@ func (a *rights) clusterOperations() int32 {
 // entry says whether the client may do something with what one entry of a request is about.
 type entry func(a *rights, e reflect.Value) bool
 
-// onTopic is for entries with a topic's name or id. What names no topic the handler refuses.
+// onTopic is for entries with a topic's name or id, or both, which need not agree. What names no topic the handler refuses.
 func onTopic(o image.Operation) entry {
 	return func(a *rights, e reflect.Value) bool {
-		name, known := a.topicOf(e)
+		if name, known := a.topicByID(e); known && !a.may(o, image.TopicResource, name) {
+			return false
+		}
+		name, known := a.topicByName(e)
 		return !known || a.may(o, image.TopicResource, name)
 	}
 }
 
-func (a *rights) topicOf(e reflect.Value) (name string, known bool) {
+func (a *rights) topicByID(e reflect.Value) (name string, known bool) {
 	if id := e.FieldByName("TopicID"); id.IsValid() && !id.IsZero() {
-		t, known := a.img.TopicByID(image.UUID(id.Interface().([16]byte)))
-		if !known {
-			return "", false
+		if t, known := a.img.TopicByID(image.UUID(id.Interface().([16]byte))); known {
+			return t.Name, true
 		}
-		return t.Name, true
 	}
+	return "", false
+}
+
+func (a *rights) topicByName(e reflect.Value) (name string, known bool) {
 	field := reflect.Indirect(e.FieldByName("Topic"))
 	if !field.IsValid() || field.String() == "" {
 		return "", false

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/rocketcore/group"
@@ -115,6 +116,17 @@ func guardDescribeGroups(a *rights, r *kafka.Request) ruling {
 func guardConsumerHeartbeat(a *rights, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
 	return a.subscribes(req, req.Group, req.SubscribedTopicNames)
+}
+
+// viewer is a client as a group knows it: a regular expression matches the topics that the client may describe.
+type viewer struct {
+	front *Front
+	who   authorizer.Client
+}
+
+func (v viewer) Sees(topic string) bool {
+	a := rights{to: v.front.authorizer, img: v.front.node.Image(), who: v.who}
+	return a.seesTopic(topic)
 }
 
 // subscribes asks for a member of a group that names topics.

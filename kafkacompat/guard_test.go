@@ -54,7 +54,9 @@ func (d *door) as(t *testing.T, who string) net.Conn {
 }
 
 // allow adds rules, each as "alice Read Topic orders".
-func (d *door) allow(rules ...string) {
+func (d *door) allow(rules ...string) { d.node.allow(rules...) }
+
+func (n *testNode) allow(rules ...string) {
 	for _, rule := range rules {
 		words := strings.Fields(rule)
 		o, _ := image.ParseOperation(words[1])
@@ -64,9 +66,9 @@ func (d *door) allow(rules ...string) {
 		if name, ok := strings.CutSuffix(words[3], "..."); ok {
 			acl.Match, acl.Name = image.Prefixed, name
 		}
-		result := d.node.decide(&controller.CreateACLs{ACLs: []image.ACL{acl}})
+		result := n.decide(&controller.CreateACLs{ACLs: []image.ACL{acl}})
 		if err := result.(*controller.AlterConfigsResult).Outcomes[0].Err; err != nil {
-			d.node.t.Fatal(err)
+			n.t.Fatal(err)
 		}
 	}
 }
@@ -284,5 +286,58 @@ func TestPartialAnswers(t *testing.T) {
 	page := ask(t, alice, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1}, 0, kmsg.NewPtrDescribeTopicPartitionsResponse())
 	if len(page.Topics) != 1 || deref(page.Topics[0].Topic) != "orders" || page.NextCursor == nil || page.NextCursor.Topic != "retry.billing" {
 		t.Errorf("a page: %+v", page)
+	}
+}
+
+// TestRefusedTopicsAreNotDescribed: neither when the guard leaves no topic in a request, nor when a name comes with another id.
+func TestRefusedTopicsAreNotDescribed(t *testing.T) {
+	d := openGuarded(t)
+	mine := d.node.create("mine", 1)
+	d.node.create("orders", 1)
+	d.allow("alice Read Topic mine")
+	c := d.as(t, "User:alice")
+	pages := &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "orders"}}, ResponsePartitionLimit: 10}
+	if got := ask(t, c, pages, 0, kmsg.NewPtrDescribeTopicPartitionsResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicRefused {
+		t.Errorf("DescribeTopicPartitions: %+v", got)
+	}
+	for _, id := range []image.UUID{mine.ID, {7}} {
+		both := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders"), TopicID: id}}}
+		if got := ask(t, c, both, 12, kmsg.NewPtrMetadataResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicRefused {
+			t.Errorf("Metadata: %+v", got)
+		}
+	}
+}
+
+// TestExpressionsMatchWhatMayBeSeen: a member is assigned the topics that it may describe, and a new rule holds from its next heartbeat on.
+func TestExpressionsMatchWhatMayBeSeen(t *testing.T) {
+	a := authorizer.New(authorizer.Options{})
+	a.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:ANONYMOUS"}})
+	n := openGroupNode(t, Options{Groups: quickGroups(), Authorizer: a})
+	n.node.create("orders-eu", 1)
+	n.node.create("orders-us", 1)
+	n.loaded()
+	a.Configure(authorizer.Settings{On: true})
+	n.node.allow("ANONYMOUS Read Group billing")
+	c := n.dial()
+	r := beat(t, c, consumerHeartbeat("a", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) {
+		r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, new("orders-.*")
+	}))
+	if r.ErrorCode != none || assigned(r) != "" {
+		t.Fatalf("without a rule: %+v", r)
+	}
+	for i, topic := range []string{"orders-eu", "orders-us"} {
+		n.node.allow("ANONYMOUS Read Topic " + topic)
+		if r = beat(t, c, consumerHeartbeat("a", r.MemberEpoch, nil)); r.Assignment == nil || len(r.Assignment.Topics) != i+1 {
+			t.Fatalf("with a rule about %s: %+v", topic, r)
+		}
+	}
+}
+
+// TestDelegationTokensAreDisabled: so a user is told, who has logged in.
+func TestDelegationTokensAreDisabled(t *testing.T) {
+	c := openGuarded(t).as(t, "User:alice")
+	r := ask(t, c, kmsg.NewPtrCreateDelegationTokenRequest(), 3, kmsg.NewPtrCreateDelegationTokenResponse())
+	if r.ErrorCode != kerr.DelegationTokenAuthDisabled.Code || r.PrincipalName != "alice" {
+		t.Errorf("%+v", r)
 	}
 }

@@ -137,11 +137,10 @@ func guardDeleteTopics(a *rights, r *kafka.Request) ruling {
 		return !may
 	})
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
-		name, known := a.topicOf(reflect.ValueOf(t))
-		if !known || a.may(image.Delete, image.TopicResource, name) {
+		if onTopic(image.Delete)(a, reflect.ValueOf(t)) {
 			return false
 		}
-		if t.Topic == nil && a.sees(image.DescribeOp, image.TopicResource, name) {
+		if name, known := a.topicByID(reflect.ValueOf(t)); known && t.Topic == nil && a.sees(image.DescribeOp, image.TopicResource, name) {
 			t.Topic = &name
 		}
 		refuse(t.Topic, t.TopicID)
@@ -170,10 +169,7 @@ func guardTopicPartitions(a *rights, r *kafka.Request) ruling {
 		if c := req.Cursor; c != nil { // what lies before it was told already
 			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic < c.Topic })
 		}
-		if len(req.Topics) == 0 {
-			return ruling{answer: kmsg.NewPtrDescribeTopicPartitionsResponse()}
-		}
-		return all("", inTopics(image.DescribeOp), tellTopicOperations).ask(a, r)
+		return all("", inTopics(image.DescribeOp), describeTheRest).ask(a, r)
 	}
 	for topic := range a.img.Topics() {
 		if name, ok := topic.KafkaName(); ok && a.sees(image.DescribeOp, image.TopicResource, topic.Name) {
@@ -182,17 +178,22 @@ func guardTopicPartitions(a *rights, r *kafka.Request) ruling {
 	}
 	if c := req.Cursor; c != nil {
 		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic < c.Topic })
-		if !slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == c.Topic }) {
+		if !namesCursor(req) {
 			req.Cursor = nil
 		}
 	}
-	if len(req.Topics) == 0 {
-		return ruling{answer: kmsg.NewPtrDescribeTopicPartitionsResponse()}
-	}
-	return tellTopicOperations(a, r)
+	return describeTheRest(a, r)
 }
 
-func tellTopicOperations(a *rights, _ *kafka.Request) ruling {
+func namesCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
+	return slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == req.Cursor.Topic })
+}
+
+// describeTheRest answers by itself if no topic is left: the handler would take that for all topics.
+func describeTheRest(a *rights, r *kafka.Request) ruling {
+	if len(r.Body.(*kmsg.DescribeTopicPartitionsRequest).Topics) == 0 {
+		return ruling{answer: kmsg.NewPtrDescribeTopicPartitionsResponse()}
+	}
 	return ruling{amends: func(answer kafka.Response) {
 		resp := answer.(*kmsg.DescribeTopicPartitionsResponse)
 		for i := range resp.Topics {

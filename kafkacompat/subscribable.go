@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// subscribable follows the topics of the image for consumer groups. Its snapshots stay the same as long as no topic comes, goes or grows.
+// subscribable follows the topics of the image for consumer groups. Its snapshots stay the same as long as no topic comes, goes or grows, and no rule changes.
 type subscribable struct {
 	mu   sync.Mutex
 	last *topicSnapshot
@@ -69,7 +69,7 @@ func (s *topicSnapshot) after(img *image.Image) *topicSnapshot {
 			changes = append(changes, [2]*image.Topic{was, is})
 		}
 	}
-	if len(changes) == 0 {
+	if len(changes) == 0 && img.SharesRules(s.img) {
 		return &topicSnapshot{img, s.version, s.expressions}
 	}
 	next := &topicSnapshot{img, s.version + 1, newExpressions()}

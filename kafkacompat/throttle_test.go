@@ -46,12 +46,17 @@ func quotaFor(remove bool, value float64, key string, entity ...string) kadm.Alt
 	return e
 }
 
+// stoppedLimits have a clock that stands still, so waits follow from what was taken and not from how fast the test runs.
+func stoppedLimits() *quota.Limits {
+	return &quota.Limits{Now: func() time.Time { return time.Unix(1000, 0) }}
+}
+
 // TestQuotas: what franz-go's administrator limits is told to clients, and shown to administrators.
 func TestQuotas(t *testing.T) {
-	d := openNode(t, Options{Quotas: new(quota.Limits)})
+	d := openNode(t, Options{Quotas: stoppedLimits()})
 	d.node.create("orders", 1)
 	hook := &throttled{}
-	client := franz(t, d, kgo.ClientID("billing"), kgo.WithHooks(hook), kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	client := franz(t, d, kgo.ClientID("billing"), kgo.WithHooks(hook), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(franz(t, d))
 	set := func(entries ...kadm.AlterClientQuotaEntry) []error {
 		t.Helper()
@@ -80,6 +85,7 @@ func TestQuotas(t *testing.T) {
 	if wait := hook.longest(); wait < 50*time.Millisecond || wait > 5*time.Second {
 		t.Errorf("after ten seconds' worth and more, a producer waits %v", wait)
 	}
+	client.AddConsumeTopics("orders")
 	for read := 0; read < 3; {
 		read += len(client.PollFetches(t.Context()).Records())
 	}
@@ -104,7 +110,7 @@ func TestQuotas(t *testing.T) {
 
 // TestQuotaOfCreations: clients that know the error are told to come again later, and the others wait.
 func TestQuotaOfCreations(t *testing.T) {
-	d := openNode(t, Options{Quotas: new(quota.Limits)})
+	d := openNode(t, Options{Quotas: stoppedLimits()})
 	admin := kadm.NewClient(franz(t, d, kgo.RetryTimeout(0), kgo.RequestRetries(0)))
 	altered, err := admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quotaFor(false, 1, "controller_mutation_rate", "user", "")})
 	must.OK(t, err)

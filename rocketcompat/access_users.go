@@ -3,6 +3,7 @@ package rocketcompat
 import (
 	"context"
 	"crypto/rand"
+	"crypto/subtle"
 	"slices"
 	"strings"
 
@@ -52,7 +53,7 @@ func createUser(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if user, exists := r.front.cluster.Image().User(u.Name); exists {
-		if password, kept := r.front.passwords.Open(user.Name, user.Password); kept && password == u.Password {
+		if password, kept := r.front.passwords.Open(user.Name, user.Password); kept && subtle.ConstantTimeCompare([]byte(password), []byte(u.Password)) == 1 {
 			return r.ok() // tools make a user on each broker of a cluster
 		}
 		return r.failure(refuse(remoting.NoPermission, "user %q exists", clip(u.Name)))

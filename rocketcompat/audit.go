@@ -1,8 +1,10 @@
 package rocketcompat
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
@@ -16,13 +18,20 @@ var changing = map[remoting.RequestCode]bool{
 	remoting.AuthCreateUser: true, remoting.AuthUpdateUser: true, remoting.AuthDeleteUser: true,
 	remoting.AuthCreateACL: true, remoting.AuthUpdateACL: true, remoting.AuthDeleteACL: true,
 	remoting.UpdateAndCreateACLConfig: true, remoting.DeleteACLConfig: true,
-	remoting.DeliverDelayed: true, remoting.TrimQueue: true, remoting.OfferBackup: true,
+	remoting.DeliverDelayed: true, remoting.TrimQueue: true, remoting.OfferBackup: true, remoting.SetMessageRequestMode: true,
 }
+
+// maxNamed is how many names a line has.
+const maxNamed = 5
 
 // note writes a change into the log.
 func (r *request) note() {
-	if !changing[remoting.RequestCode(r.Code)] || r.front.authorizer == nil {
+	if !changing[remoting.RequestCode(r.Code)] || !r.front.permissionsOn() {
 		return
+	}
+	needed := r.needs()
+	if len(needed) == 0 {
+		return // it is malformed
 	}
 	var about []string
 	for _, field := range []string{"topic", "group", "groupName", "destGroup", "username", "subject", "accessKey", "resource"} {
@@ -30,5 +39,12 @@ func (r *request) note() {
 			about = append(about, name)
 		}
 	}
-	r.front.authorizer.Changes(r.who(), remoting.RequestCode(r.Code).String(), strings.Join(about, ","))
+	for _, n := range needed { // some requests have their names in the body
+		if n.resource != image.ClusterResource && len(about) < maxNamed && !slices.Contains(about, n.name) {
+			about = append(about, n.name)
+		}
+	}
+	a, last := r.front.authorizer, needed[len(needed)-1]
+	granted := a.Settings().Decide(r.front.cluster.Image(), r.who(), last.operation, last.resource, last.name)
+	a.Changes(r.who(), remoting.RequestCode(r.Code).String(), strings.Join(about, ","), granted)
 }

@@ -28,12 +28,13 @@ const allShards image.ShardID = -2
 
 // clientState is a client as its node describes it to others. Without a heartbeat it is gone.
 type clientState struct {
-	Session  int64               `json:"session"`
-	Remote   netip.AddrPort      `json:"remote,omitzero"`
-	Entrance string              `json:"entrance,omitempty"`
-	Language string              `json:"language,omitempty"`
-	Version  int32               `json:"version,omitempty"`
-	Beat     *remoting.Heartbeat `json:"beat,omitempty"`
+	Session   int64               `json:"session"`
+	Remote    netip.AddrPort      `json:"remote,omitzero"`
+	Entrance  string              `json:"entrance,omitempty"`
+	Principal string              `json:"principal,omitempty"`
+	Language  string              `json:"language,omitempty"`
+	Version   int32               `json:"version,omitempty"`
+	Beat      *remoting.Heartbeat `json:"beat,omitempty"`
 }
 
 func newClientLists(node image.NodeID, shardOf func(group string) image.ShardID) *clientLists {
@@ -122,7 +123,7 @@ func (c *clients) describe(cl *client, listed *group.Client, number int64, in fu
 	}
 	remote := cl.sessionOf.Remote()
 	listed.ID, listed.Host, listed.Listener = cl.id, remote.Addr().String(), cl.sessionOf.ListenerName()
-	state := clientState{Session: number, Remote: remote, Entrance: listed.Listener, Language: cl.language, Version: cl.version, Beat: beat}
+	state := clientState{Session: number, Remote: remote, Entrance: listed.Listener, Principal: cl.principal, Language: cl.language, Version: cl.version, Beat: beat}
 	listed.Details, _ = json.Marshal(&state) // nothing in it can fail
 }
 

@@ -53,6 +53,7 @@ type clients struct {
 // client is one session that has sent a heartbeat.
 type client struct {
 	id        string
+	principal string
 	language  string
 	version   int32
 	heard     time.Time
@@ -113,6 +114,8 @@ type ClientInfo struct {
 	ID       string
 	Language string
 	Version  int32
+	// Principal is who the node has found the client to be; "" from nodes that don't say.
+	Principal string
 }
 
 // changed is a group whose members must be told, and who they are.
@@ -153,7 +156,7 @@ func (c *clients) hear(s Session, info ClientInfo) *client {
 	if cl.id != info.ID {
 		c.rename(cl, info.ID)
 	}
-	cl.id, cl.language, cl.version, cl.heard = info.ID, info.Language, info.Version, c.now()
+	cl.id, cl.principal, cl.language, cl.version, cl.heard = info.ID, info.Principal, info.Language, info.Version, c.now()
 	return cl
 }
 
@@ -318,12 +321,14 @@ func (c *clients) forget(cl *client) []changed {
 	return told
 }
 
-// producersOf lists the connections of a producer group, in the order of their addresses.
-func (c *clients) producersOf(group string) []Session {
+// producersOf lists the connections of the wanted members of a producer group, in the order of their addresses.
+func (c *clients) producersOf(group string, wanted func(*client) bool) []Session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var sessions []Session
-	for _, cl := range reached(c.producers[group]) {
+	members := maps.Clone(c.producers[group])
+	maps.DeleteFunc(members, func(_ Session, cl *client) bool { return !wanted(cl) })
+	for _, cl := range reached(members) {
 		sessions = append(sessions, cl.sessionOf)
 	}
 	return sessions

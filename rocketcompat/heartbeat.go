@@ -19,7 +19,7 @@ func heartbeat(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	info := ClientInfo{Language: r.Language.String(), Version: r.Version}
+	info := ClientInfo{Language: r.Language.String(), Version: r.Version, Principal: r.principal}
 	s := r.front.session(r.conn)
 	again, err := r.front.Heartbeat(ctx, s, info, &beat)
 	if err != nil {

@@ -74,7 +74,7 @@ func TestMembersOfOtherNodes(t *testing.T) {
 	}
 	learn(other, &remoting.Heartbeat{ClientID: "b@1", Producers: []remoting.ProducerData{{Group: "p"}}})
 	wantTold(t, "b only produces now", map[*fakeSession]int{here: 1})
-	if producers := c.producersOf("p"); len(producers) != 1 || producers[0] != Session(other) {
+	if producers := c.producersOf("p", func(*client) bool { return true }); len(producers) != 1 || producers[0] != Session(other) {
 		t.Errorf("the producers are %v", producers)
 	}
 	there.takeTold()

@@ -1,12 +1,14 @@
 package rocketcompat
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/wire"
 )
 
 // What clients need for a request, by the same rules as Kafka's clients. Every code that is served has a row in permissions; one without is
@@ -36,10 +38,22 @@ func (f *Front) refusedTo(r *request, served bool) error {
 	if !served || !f.permissionsOn() {
 		return nil
 	}
+	return r.allowed(r.needs()...)
+}
+
+func (r *request) needs() []need {
 	if p, known := permissions[remoting.RequestCode(r.Code)]; known {
-		return r.allowed(p.of(r)...)
+		return p.of(r)
 	}
-	return r.allowed(need{image.All, image.ClusterResource, image.ClusterName})
+	return []need{{image.All, image.ClusterResource, image.ClusterName}}
+}
+
+// askExplain ends the sentence of every refusal by the authorizer.
+const askExplain = " (duolog acl explain says why)"
+
+// Unauthorized tells a refusal by the authorizer from others with the same code, such as that of a read-only topic.
+func Unauthorized(code remoting.ResponseCode, remark string) bool {
+	return code == remoting.NoPermission && strings.HasSuffix(remark, askExplain)
 }
 
 func (f *Front) permissionsOn() bool { return f.authorizer != nil && f.authorizer.Settings().On }
@@ -52,7 +66,7 @@ func (r *request) allowed(needed ...need) error {
 	img, who := r.front.cluster.Image(), r.who()
 	for _, n := range needed {
 		if !r.front.authorizer.May(img, who, n.operation, n.resource, n.name) {
-			return refuse(remoting.NoPermission, "%s may not %v %v %q (duolog acl explain says why)", clip(who.Principal), n.operation, n.resource, clip(n.name))
+			return refuse(remoting.NoPermission, "%s may not %v %v %q"+askExplain, clip(who.Principal), n.operation, n.resource, clip(n.name))
 		}
 	}
 	return nil
@@ -93,24 +107,25 @@ func onCluster(o image.Operation) permission {
 	return permission{o.String() + " on the cluster", func(*request) []need { return []need{{o, image.ClusterResource, image.ClusterName}} }}
 }
 
-// onTopic is for requests that name a topic in one of the fields. What names none the handler refuses, or it is about all topics.
-func onTopic(o image.Operation, fields ...string) permission {
+// onTopic is for requests that name a topic in a field. No name may mean all topics, and only a rule about all allows it.
+func onTopic(o image.Operation, field string) permission {
 	return permission{o.String() + " on the topic", func(r *request) []need {
-		for _, field := range fields {
-			if name, ok := r.Fields.Get(field); ok && name != "" {
-				return []need{r.front.topicNeed(o, name)}
-			}
-		}
-		return nil
+		name, _ := r.Fields.Get(field)
+		return []need{r.front.topicNeed(o, name)}
 	}}
 }
 
 func onGroup(o image.Operation, field string) permission {
 	return permission{o.String() + " on the group", func(r *request) []need {
-		if name, ok := r.Fields.Get(field); ok && name != "" {
-			return []need{{o, image.GroupResource, name}}
-		}
-		return nil
+		name, _ := r.Fields.Get(field)
+		return []need{{o, image.GroupResource, name}}
+	}}
+}
+
+// ifNamed is for a field that clients may leave out.
+func (p permission) ifNamed() permission {
+	return permission{p.says, func(r *request) []need {
+		return slices.DeleteFunc(p.of(r), func(n need) bool { return n.name == "" })
 	}}
 }
 
@@ -124,7 +139,7 @@ func sending(field string) permission {
 	return permission{"Write on the topic, Create if it makes the topic", func(r *request) []need {
 		name, _ := r.Fields.Get(field)
 		n := r.front.topicNeed(image.Write, name)
-		if _, exists := r.front.resolve(r.front.cluster.Image(), name); exists || n.resource != image.TopicResource {
+		if _, exists := r.front.resolve(r.front.cluster.Image(), name); exists || n.resource != image.TopicResource || !r.front.options().AutoCreate {
 			return []need{n}
 		}
 		return []need{n, r.creating(n.name)}
@@ -225,9 +240,11 @@ func acknowledges(r *request) (needed []need) {
 	if remoting.DecodeBody(r.Body, &batch) != nil {
 		return nil
 	}
+	seen := map[need]bool{}
 	for i := range batch.Acks {
 		for _, n := range []need{{image.Read, image.GroupResource, batch.Acks[i].Group}, r.front.topicNeed(image.Read, batch.Acks[i].Topic)} {
-			if !slices.Contains(needed, n) {
+			if !seen[n] {
+				seen[n] = true
 				needed = append(needed, n)
 			}
 		}
@@ -258,4 +275,26 @@ func decides(r *request) []need {
 		return nil
 	}
 	return []need{{image.Write, image.TopicResource, topic}}
+}
+
+// deliversEarly goes by the topic of the handle where there is one, as the handler does.
+func deliversEarly(r *request) []need {
+	handle, _ := r.Fields.Get("handle")
+	if h, err := parseRecallHandle(handle); err == nil {
+		return []need{r.front.topicNeed(image.Alter, h.topic)}
+	}
+	return onTopic(image.Alter, "topic").of(r)
+}
+
+// writersOf says which producers may be asked about a transactional message of a topic. Anybody may join a producer group, and the question carries
+// the message.
+func (f *Front) writersOf(img *image.Image, id image.UUID) func(*client) bool {
+	topic, exists := img.TopicByID(id)
+	return func(c *client) bool {
+		if !f.permissionsOn() {
+			return true
+		}
+		who := authorizer.Client{Principal: cmp.Or(c.principal, wire.Anonymous), Address: c.sessionOf.Remote().Addr()}
+		return exists && f.authorizer.Sees(img, who, image.Write, image.TopicResource, topic.Name)
+	}
 }

@@ -27,9 +27,9 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.GetAllMessageRequestMode:   onCluster(image.DescribeOp),
 	remoting.ListLent:                   onCluster(image.DescribeOp),
 
-	remoting.ConsumerSendMessageBack: onGroup(image.Read, "group"),
+	remoting.ConsumerSendMessageBack: {"Read on the group and on the message's topic", onGroup(image.Read, "group").of}, // see SendBack.MayRead
 	remoting.HeartBeat:               {"Read on the groups of consumers and on their topics", beats},
-	remoting.UnregisterClient:        onGroup(image.Read, "consumerGroup"),
+	remoting.UnregisterClient:        onGroup(image.Read, "consumerGroup").ifNamed(),
 	remoting.CheckClientConfig:       nothing("nothing: it looks at an expression"),
 	remoting.LockBatchMQ:             {"Read on the group and on the topics", locksQueues},
 	remoting.UnlockBatchMQ:           {"Read on the group and on the topics", locksQueues},
@@ -41,7 +41,7 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.SearchOffsetByTimestamp: onTopic(image.DescribeOp, "topic"),
 
 	remoting.QueryMessage:      onTopic(image.Read, "topic"),
-	remoting.ViewMessageByID:   onTopic(image.Read, "topic"), // and on the one that the message is in, see viewMessage
+	remoting.ViewMessageByID:   onTopic(image.Read, "topic").ifNamed(), // and on the one that the message is in, see viewMessage
 	remoting.QueryConsumeQueue: onTopic(image.Read, "topic"),
 
 	remoting.GetRouteInfoByTopic:           {"Describe on the topic", seesRoute},
@@ -129,7 +129,7 @@ var permissions = map[remoting.RequestCode]permission{
 
 	remoting.ListDelayed:      onCluster(image.DescribeOp),
 	remoting.ListHalfMessages: onCluster(image.DescribeOp),
-	remoting.DeliverDelayed:   onTopic(image.Alter, "topic"),
+	remoting.DeliverDelayed:   {"Alter on the topic", deliversEarly},
 	remoting.TrimQueue:        onTopic(image.Delete, "topic"),
 	remoting.OfferBackup:      onCluster(image.ClusterAction),
 	remoting.ReadBackup:       onCluster(image.ClusterAction),

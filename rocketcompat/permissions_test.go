@@ -3,6 +3,7 @@ package rocketcompat
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
@@ -47,6 +48,14 @@ func openGuarded(t *testing.T) (n *testNode, nobody, root *testClient) {
 	return n, dial(t, n.listeners[0].Addr().String(), remoting.EncodingJSON), dial(t, n.listeners[1].Addr().String(), remoting.EncodingJSON)
 }
 
+// allow gives User:nobody a rule.
+func (n *testNode) allow(o image.Operation, kind image.ResourceType, name string) {
+	n.t.Helper()
+	acl := image.ACL{Pattern: image.Pattern{Type: kind, Match: image.Literal, Name: name},
+		Rule: image.Rule{Principal: "User:nobody", Host: "*", Operation: o, Permission: image.Allow}}
+	must.OK(n.t, n.front.alter(n.t.Context(), &controller.CreateACLs{ACLs: []image.ACL{acl}}))
+}
+
 func codeOf(answer *remoting.Command) remoting.ResponseCode {
 	return remoting.ResponseCode(answer.Code)
 }
@@ -75,13 +84,6 @@ func TestEveryCodeAsks(t *testing.T) {
 // TestRulesHoldForBothProtocols: what a rule for Kafka's clients allows, RocketMQ's may do.
 func TestRulesHoldForBothProtocols(t *testing.T) {
 	n, alice, root := openGuarded(t)
-	allow := func(o image.Operation, kind image.ResourceType, name string) {
-		t.Helper()
-		acl := image.ACL{Pattern: image.Pattern{Type: kind, Match: image.Literal, Name: name},
-			Rule: image.Rule{Principal: "User:nobody", Host: "*", Operation: o, Permission: image.Allow}}
-		_, err := n.meta.Propose(t.Context(), &controller.CreateACLs{ACLs: []image.ACL{acl}})
-		must.OK(t, err)
-	}
 	if code := codeOf(root.call(askAbout(remoting.GetTopicConfig))); code != remoting.TopicNotExist {
 		t.Errorf("%v", code)
 	}
@@ -92,7 +94,7 @@ func TestRulesHoldForBothProtocols(t *testing.T) {
 	if answer := alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); codeOf(answer) != remoting.NoPermission || answer.Remark != want {
 		t.Errorf("without a rule: %v %q", codeOf(answer), answer.Remark)
 	}
-	allow(image.Write, image.TopicResource, "orders")
+	n.allow(image.Write, image.TopicResource, "orders")
 	if code := route(); code != remoting.TopicNotExist {
 		t.Errorf("with Write: %v", code)
 	}
@@ -100,8 +102,8 @@ func TestRulesHoldForBothProtocols(t *testing.T) {
 	if code := beat(); code != remoting.NoPermission {
 		t.Errorf("a consumer without a rule: %v", code)
 	}
-	allow(image.Read, image.TopicResource, "orders")
-	allow(image.Read, image.GroupResource, "billing")
+	n.allow(image.Read, image.TopicResource, "orders")
+	n.allow(image.Read, image.GroupResource, "billing")
 	if code := beat(); code == remoting.NoPermission {
 		t.Errorf("a consumer with Read: %v", code)
 	}
@@ -133,5 +135,74 @@ func TestMessagesByPositionNeedPermission(t *testing.T) {
 	wantCode(t, root.call(view()), remoting.Success)
 	if answer := nobody.call(view()); codeOf(answer) != remoting.NoPermission || len(answer.Body) > 0 {
 		t.Errorf("%+v", answer)
+	}
+}
+
+// TestSendingBackNeedsTheTopic: else a group could have any message copied to its retry topic, and read it there.
+func TestSendingBackNeedsTheTopic(t *testing.T) {
+	n, nobody, root := openGuarded(t)
+	n.topic("T", 1)
+	_, at, err := remoting.ParseOffsetMessageID(field(t, root.call(sendV2("T", 0, "secret", "")), "msgId"))
+	must.OK(t, err)
+	n.allow(image.Read, image.GroupResource, "billing")
+	wantCode(t, nobody.call(sendBackRequest("billing", at, 1)), remoting.NoPermission)
+	n.allow(image.Read, image.TopicResource, "T")
+	wantCode(t, nobody.call(sendBackRequest("billing", at, 1)), remoting.Success)
+}
+
+// TestHandlesNeedTheirTopic: a delayed message is delivered early by who may alter the topic that its handle names.
+func TestHandlesNeedTheirTopic(t *testing.T) {
+	n, nobody, _ := openGuarded(t)
+	n.topic("T", 1)
+	n.allow(image.Alter, image.TopicResource, "mine")
+	deliver := func(topic string) *remoting.Command {
+		return nobody.call(remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", recallHandle("T", "broker-a", 1, "U1")))
+	}
+	wantCode(t, deliver(""), remoting.NoPermission)
+	wantCode(t, deliver("mine"), remoting.NoPermission)
+	n.allow(image.Alter, image.TopicResource, "T")
+	wantCode(t, deliver(""), remoting.Success)
+}
+
+// TestOnlyWritersAreAskedAboutTransactions: members of a producer group are asked in turns, and one that may not write gets no turn.
+func TestOnlyWritersAreAskedAboutTransactions(t *testing.T) {
+	n, nobody, root := openGuarded(t)
+	o := n.front.Options()
+	o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 10*time.Millisecond, 10*time.Millisecond, 1000
+	must.OK(t, n.front.Configure(o))
+	n.topic("T", 1)
+	nobody.heartbeatOf("stranger")
+	root.heartbeatOf("shop")
+	root.prepare("T", "secret")
+	for _, want := range []string{"1", "2"} {
+		m, _, err := remoting.DecodeMessage(root.awaitPush().Body)
+		must.OK(t, err)
+		if got := property(m.Properties, propertyCheckTimes); got != want {
+			t.Errorf("the producer gets question %s, want %s", got, want)
+		}
+	}
+}
+
+// TestForwardedRequestsAsk: the node that serves a request of another node's client asks for that client.
+func TestForwardedRequestsAsk(t *testing.T) {
+	n, _, _ := openGuarded(t)
+	n.topic("T", 1)
+	forward := func(principal string, c *remoting.Command) *remoting.Command {
+		return n.front.serveForwarded(t.Context(), 2, &peerMessage{About: aboutRequest, Listener: "ROCKETMQ", Principal: principal, command: c})
+	}
+	for code, e := range table {
+		if e.broker == nil || code == remoting.EndTransaction {
+			continue
+		}
+		for _, principal := range []string{"User:nobody", ""} {
+			if answer := forward(principal, askAbout(code)); !Unauthorized(codeOf(answer), answer.Remark) {
+				t.Errorf("%v of %q: %v %s", code, principal, codeOf(answer), answer.Remark)
+			}
+		}
+	}
+	// A question names the client that waits for the reply, and that one has no connection here.
+	wantCode(t, forward("User:root", sendV2("T", 0, "paid?", replyTo+"\x01asker\x02")), remoting.Success)
+	if _, known := n.front.clients.producer("asker"); known {
+		t.Error("a client of another node is taken for one of this node")
 	}
 }

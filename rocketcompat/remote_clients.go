@@ -146,7 +146,7 @@ func (n *peers) learn(of *group.Client, in func(group string) bool) {
 func (c *clients) learn(key group.ClientKey, session func() Session, state *clientState, in func(group string) bool) []changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	info := ClientInfo{ID: state.Beat.ClientID, Language: state.Language, Version: state.Version}
+	info := ClientInfo{ID: state.Beat.ClientID, Language: state.Language, Version: state.Version, Principal: state.Principal}
 	cl, before := c.elsewhere[key], (*client)(nil)
 	if cl != nil && cl.sessionOf.Remote() != state.Remote {
 		cl, before = nil, cl // its node has started anew, and given the number to another one

@@ -56,12 +56,17 @@ func (f *Front) start(r *remoting.Request, c Connection) remoting.Answer {
 		return remoting.Reply(request.failure(err))
 	}
 	request.note()
-	if f.peers != nil && entry.broker != nil {
-		if node, ok := f.LedElsewhere(entry.broker(request)); ok {
-			return request.limit(f.peers.forward(request, node))
+	return request.limited(entry)
+}
+
+// dispatch gives a request to its handler, or to the node that has to answer it.
+func (r *request) dispatch(e entry) remoting.Answer {
+	if f := r.front; f.peers != nil && e.broker != nil {
+		if node, ok := f.LedElsewhere(e.broker(r)); ok {
+			return f.peers.forward(r, node)
 		}
 	}
-	return request.limit(entry.handle(request))
+	return e.handle(r)
 }
 
 // Closed forgets a client whose connection by the remoting protocol is closed.

@@ -38,12 +38,15 @@ const replyTo = "REPLY_TO_CLIENT"
 // themselves every 30 s, and before a question only if its topic is new to them (DefaultMQProducerImpl.prepareSendRequest), so that upstream finds
 // nobody to give the reply to until then. A client that is known is known better by its heartbeats: it may send on somebody else's question.
 func (r *request) hearAsker(s *Send) {
+	if r.Conn == nil { // forwarded, or by gRPC: no reply can go back this way
+		return
+	}
 	if s.Batch || s.FromKafka || image.GroupTopic(s.Topic) || !strings.Contains(s.Items[0].Properties, replyTo) {
 		return
 	}
 	for name, value := range remoting.Properties(s.Items[0].Properties) {
 		if name == replyTo && value != "" && len(value) <= maxClientID && len(s.ProducerGroup) <= maxGroup {
-			r.front.clients.hearAsker(r.front.session(r.Conn), ClientInfo{ID: value, Language: r.Language.String(), Version: r.Version}, s.ProducerGroup)
+			r.front.clients.hearAsker(r.front.session(r.Conn), ClientInfo{ID: value, Language: r.Language.String(), Version: r.Version, Principal: r.principal}, s.ProducerGroup)
 		}
 	}
 }

@@ -17,6 +17,7 @@ func sendBack(ctx context.Context, r *request) *remoting.Command {
 		Via: r.via(), Group: fields.String("group"), Broker: fields.OptionalString("bname"), Position: fields.Int64("offset"),
 		Topic: fields.OptionalString("originTopic"),
 		Level: fields.Int32("delayLevel"), MaxReconsumeTimes: fields.OptionalInt32("maxReconsumeTimes", -1),
+		MayRead: func(topic string) error { return r.allowed(r.front.topicNeed(image.Read, topic)) },
 	}
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
@@ -36,6 +37,8 @@ type SendBack struct {
 	Level int32
 	// MaxReconsumeTimes is the client's limit of retries; negative: it has none.
 	MaxReconsumeTimes int32
+	// MayRead refuses the topic that the message is found in: a position may be that of any topic, and the group gets a copy. Nil refuses none.
+	MayRead func(topic string) error
 }
 
 // SendBack stores a copy of a message for the group that has failed to consume it: in its retry topic, or in its
@@ -75,6 +78,11 @@ func (f *Front) readFailed(img *image.Image, c *failure, b *SendBack) error {
 	found, ordinal, err := store.Lookup(message.Position(b.Position))
 	if err != nil {
 		return notSent(b.Position, err)
+	}
+	if topic, ok := img.TopicByID(image.UUID(found.Queue.Topic)); ok && b.MayRead != nil {
+		if err := b.MayRead(topic.Name); err != nil {
+			return err
+		}
 	}
 	return f.copyFailed(img, c, store, &found, ordinal, b.Topic)
 }

@@ -68,3 +68,13 @@ func TestSignatures(t *testing.T) {
 	wantCode(t, nameServer.call(signed(ask(), "alice", "guessed")), remoting.Success)
 	wantCode(t, nameServer.call(signed(ask(), "alice", "password of alice")), remoting.NoPermission)
 }
+
+// TestNoCodeIsServedUnsigned: where clients have to sign, no request without a signature reaches its handler.
+func TestNoCodeIsServedUnsigned(t *testing.T) {
+	_, broker, _ := openSigned(t)
+	for code := range table {
+		if answer := broker.call(askAbout(code)); !strings.Contains(answer.Remark, "not signed") && code != remoting.GiveUpPort {
+			t.Errorf("%v: %v %s", code, codeOf(answer), answer.Remark)
+		}
+	}
+}

@@ -148,7 +148,7 @@ func (f *Front) discard(ctx context.Context, s *image.Shard, store *rocketcore.S
 
 // ask asks one live producer of the group, another one each time.
 func (f *Front) ask(img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage) {
-	sessions := f.clients.producersOf(h.Group)
+	sessions := f.clients.producersOf(h.Group, f.writersOf(img, image.UUID(h.Key.Topic)))
 	if len(sessions) == 0 {
 		f.counters.unheard.Inc()
 		f.log.Debug("nobody to ask about a transactional message: no producer of its group is connected", "group", h.Group, "position", h.Position)

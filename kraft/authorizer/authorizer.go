@@ -34,6 +34,9 @@ type Authorizer struct {
 // auditLines bounds the lines of a second: each principal has one, which it may have to share.
 const auditLines = 32
 
+// changeLines is how many changes of a principal are logged in a second. A script makes many, and each of them matters.
+const changeLines = 100
+
 // New makes an authorizer that is off.
 func New(o Options) *Authorizer {
 	if o.Now == nil {
@@ -56,11 +59,16 @@ func (a *Authorizer) Settings() *Settings { return a.settings.Load() }
 
 // May says whether a client may do something with a resource, and makes a note of it if not.
 func (a *Authorizer) May(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
+	return a.Ask(img, c, o, t, name).Allowed
+}
+
+// Ask is May with the reason.
+func (a *Authorizer) Ask(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) Decision {
 	d := a.Settings().Decide(img, c, o, t, name)
 	if !d.Allowed {
 		a.refused(c, o, t, name, d)
 	}
-	return d.Allowed
+	return d
 }
 
 // MayAny says so for any resource of a kind.
@@ -77,15 +85,15 @@ func (a *Authorizer) Sees(img *image.Image, c Client, o image.Operation, t image
 	return a.Settings().Decide(img, c, o, t, name).Allowed
 }
 
-// Changes notes that a client asks for a change of the cluster, where permissions are on: who did what is for people to find out later.
-func (a *Authorizer) Changes(c Client, request, about string) {
+// Changes notes that a client asks for a change of the cluster, and the decision that allows it, where permissions are on.
+func (a *Authorizer) Changes(c Client, request, about string, granted Decision) {
 	if !a.Settings().On {
 		return
 	}
 	limit := &a.changes[maphash.String(a.seed, c.Principal)%auditLines]
-	if skipped, ok := limit.Allow(a.now()); ok {
+	if skipped, ok := limit.AllowUpTo(a.now(), changeLines); ok {
 		a.log.Info("a client changes the cluster", "principal", c.Principal, "client", c.Address, "listener", c.Listener, "request", request,
-			"about", text.Short(about, text.MaxName), "not_told_since_last_line", skipped)
+			"about", text.Short(about, text.MaxName), "why", granted.String(), "not_told_since_last_line", skipped)
 	}
 }
 

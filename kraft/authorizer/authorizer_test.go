@@ -37,10 +37,10 @@ func TestRefusalsAreNoted(t *testing.T) {
 	if a.MayAny(img, c, image.Write, image.TopicResource) || !strings.Contains(log.String(), "refused_since_last_line=4") {
 		t.Errorf("the log says\n%s", &log)
 	}
-	for range 2 {
-		a.Changes(c, "DeleteTopics", "orders")
+	for range changeLines + 1 {
+		a.Changes(c, "DeleteTopics", "orders", Decision{Allowed: true, why: isSuper})
 	}
-	if want := "principal=User:mallory client=10.0.0.7 listener=CLIENTS request=DeleteTopics about=orders"; strings.Count(log.String(), want) != 1 {
+	if want := `principal=User:mallory client=10.0.0.7 listener=CLIENTS request=DeleteTopics about=orders why="the user is one of super.users"`; strings.Count(log.String(), want) != changeLines {
 		t.Errorf("the log says\n%s", &log)
 	}
 	page := httptest.NewRecorder()

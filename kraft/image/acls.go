@@ -177,6 +177,9 @@ func (i *Image) Rules(p Pattern) (*Rules, bool) { return i.rules.Get(ordered.Str
 // AllRules yields all rules, by pattern.
 func (i *Image) AllRules() iter.Seq[*Rules] { return i.rules.Values() }
 
+// SharesRules says that no rule has changed between two images. It may be false although none has.
+func (i *Image) SharesRules(other *Image) bool { return i.rules == other.rules }
+
 // RulesAbout yields all rules that are about a resource: by its name, by every beginning of it, and by *.
 func (i *Image) RulesAbout(t ResourceType, name string) iter.Seq[*Rules] {
 	return func(yield func(*Rules) bool) {

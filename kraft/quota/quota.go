@@ -6,6 +6,7 @@
 package quota
 
 import (
+	"math"
 	"net/netip"
 	"sync"
 	"time"
@@ -20,12 +21,17 @@ const (
 	window = 10 * time.Second
 	// MaxWait is the longest that a client has to wait at once: longer, and it takes the node for dead.
 	MaxWait = 20 * time.Second
+	// maxDebt bounds for how long a client is slowed after it has stopped taking too much.
+	maxDebt = 10 * time.Minute
 	// maxAccounts bounds what is kept. Clients may call themselves whatever they like.
 	maxAccounts = 100_000
 )
 
 // Client is who takes something.
-type Client struct{ User, ID string }
+type Client struct {
+	User, ID string
+	NoID     bool // its protocol has no client ids, so quotas of those, and their default, don't count
+}
 
 // account is who shares a limit.
 type account struct {
@@ -40,9 +46,14 @@ type Limits struct {
 	// Waits counts who has to wait, by the name of the limit; nil: nobody counts.
 	Waits *metrics.CounterFamily
 
-	mu sync.Mutex
-	// paid is until when what an account has taken would last at its limit. One that lies a window back has taken nothing.
-	paid map[account]time.Time
+	mu   sync.Mutex
+	paid map[account]balance
+}
+
+// balance is until when what an account has taken would last at a rate. One that lies a window back has taken nothing.
+type balance struct {
+	until time.Time
+	rate  float64
 }
 
 // find is the quota that counts for a client, and who shares it: the first that there is, of its user and client id, of its user, and of its client id,
@@ -56,7 +67,7 @@ func find(img *image.Image, c Client, limit string) (rate float64, of account, o
 	}
 	look := func(e, shared image.QuotaEntity) bool {
 		q, there := img.Quota(e)
-		if there {
+		if there && (!c.NoID || e.ClientID == "") {
 			rate, ok = q.Limits[limit]
 		}
 		of = account{limit: limit, entity: shared}
@@ -118,11 +129,11 @@ func (l *Limits) take(a account, rate, amount float64) time.Duration {
 	defer l.mu.Unlock()
 	at := now()
 	if l.paid == nil {
-		l.paid = map[account]time.Time{}
+		l.paid = map[account]balance{}
 	}
 	if len(l.paid) >= maxAccounts {
-		for a, until := range l.paid {
-			if at.Sub(until) >= window {
+		for a, b := range l.paid {
+			if at.Sub(b.until) >= window {
 				delete(l.paid, a)
 			}
 		}
@@ -130,12 +141,13 @@ func (l *Limits) take(a account, rate, amount float64) time.Duration {
 			clear(l.paid)
 		}
 	}
-	until := l.paid[a]
-	if idle := at.Add(-window); until.Before(idle) {
-		until = idle
+	// What was taken is counted at the present rate, so a changed quota holds at once.
+	idle, taken := at.Add(-window), amount
+	if b := l.paid[a]; b.until.After(idle) {
+		taken += b.until.Sub(idle).Seconds() * b.rate
 	}
-	until = until.Add(time.Duration(min(amount/rate, window.Seconds()*60) * float64(time.Second)))
-	l.paid[a] = until
+	until := idle.Add(time.Duration(math.Round(min(taken/rate, maxDebt.Seconds()) * float64(time.Second))))
+	l.paid[a] = balance{until, rate}
 	wait := min(max(until.Sub(at), 0), MaxWait)
 	if wait > 0 && amount > 0 && l.Waits != nil {
 		l.Waits.With(a.limit).Inc()

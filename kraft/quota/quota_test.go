@@ -36,17 +36,20 @@ func TestWhoseQuotaCounts(t *testing.T) {
 		produces(others, own("billing"), 4), produces(others, others, 5), produces(others, "", 6), produces("", own("billing"), 7), produces("", others, 8),
 	}
 	for i := range all {
-		if rate, _, ok := find(imageOf(t, all[i:]...), Client{"alice", "billing"}, controller.ProducerByteRate); !ok || rate != float64(i+1) {
+		if rate, _, ok := find(imageOf(t, all[i:]...), Client{User: "alice", ID: "billing"}, controller.ProducerByteRate); !ok || rate != float64(i+1) {
 			t.Errorf("of the quotas from %d on, %v counts", i+1, rate)
 		}
 	}
+	if rate, _, _ := find(imageOf(t, all...), Client{User: "alice", NoID: true}, controller.ProducerByteRate); rate != 3 {
+		t.Errorf("quota %v counts for a client without an id", rate)
+	}
 	img := imageOf(t, produces(own("alice"), "", 1))
-	_, a, _ := find(img, Client{"alice", "one"}, controller.ProducerByteRate)
-	_, b, _ := find(img, Client{"alice", "two"}, controller.ProducerByteRate)
+	_, a, _ := find(img, Client{User: "alice", ID: "one"}, controller.ProducerByteRate)
+	_, b, _ := find(img, Client{User: "alice", ID: "two"}, controller.ProducerByteRate)
 	if a != b {
 		t.Errorf("the clients of a user don't share its quota: %v, %v", a, b)
 	}
-	if _, _, ok := find(img, Client{"bob", "one"}, controller.ProducerByteRate); ok {
+	if _, _, ok := find(img, Client{User: "bob", ID: "one"}, controller.ProducerByteRate); ok {
 		t.Error("somebody else's quota counts")
 	}
 }
@@ -71,6 +74,9 @@ func TestTakingMoreThanAllowed(t *testing.T) {
 	registry.Handler().ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
 	if row := `waits{quota="producer_byte_rate"} 2`; !strings.Contains(page.Body.String(), row) {
 		t.Errorf("not counted: %s", page.Body)
+	}
+	if img = imageOf(t, produces(image.QuotaOf("alice"), "", 1e9)); take(1) != 0 {
+		t.Error("a client waits after its quota was raised")
 	}
 	if wait := l.Take(img, Client{User: "bob"}, controller.ProducerByteRate, 1e9); wait != 0 {
 		t.Errorf("a client without a quota waits %v", wait)

@@ -88,7 +88,10 @@ func (s *Server) client(ctx context.Context) (*client, error) {
 	if id == "" || len(id) > maxClientID {
 		return nil, refuse(v2.Code_CLIENT_ID_REQUIRED, "the header x-mq-client-id has to name the client, in at most %d bytes", maxClientID)
 	}
-	principal := s.signer(ctx, c.wire.Principal())
+	principal, err := c.identify(ctx)
+	if err != nil {
+		return nil, err
+	}
 	key := id + " " + principal // whoever else takes the name does not become its owner
 	c.mu.Lock()
 	defer c.mu.Unlock()

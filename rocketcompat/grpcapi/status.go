@@ -8,6 +8,7 @@ import (
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
 	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/rocketcompat"
 )
 
 // Calls are answered with a status of their own. gRPC's is for what breaks a stream.
@@ -64,6 +65,9 @@ func statusOf(err error) *v2.Status {
 	case errors.As(err, &own):
 		return &v2.Status{Code: own.code, Message: validText(own.sentence)}
 	case errors.As(err, &front):
+		if rocketcompat.Unauthorized(front.code, front.remark) {
+			return &v2.Status{Code: v2.Code_UNAUTHORIZED, Message: front.remark}
+		}
 		if code, ok := codesOf[front.code]; ok {
 			return &v2.Status{Code: code, Message: validText(front.remark)}
 		}

@@ -26,6 +26,7 @@ type consumerGroup struct {
 	assignor string
 	digest   uint64 // of the topics for which the epoch began
 	seen     uint64 // the version of the topics that was compared with that; 0: none since the group was loaded
+	viewer   Viewer // the first since the group was loaded; it stands in for members that were not heard yet
 
 	assignedAt         time.Time     // when the targets were made; zero if the group was empty since, or loaded
 	assignmentInterval time.Duration // for how long they stay
@@ -46,6 +47,7 @@ type consumerMember struct {
 	rebalance            time.Duration // how long it may take to give partitions up
 	topics               []string      // in order
 	regex                string
+	viewer               Viewer         // of its last heartbeat; not stored
 	assignor             string         // that it prefers; "" for none
 	classic              *classicMember // nil: it speaks the consumer protocol
 

@@ -15,6 +15,7 @@ type ConsumerHeartbeat struct {
 	Group, Member, Instance string
 	Epoch                   int32 // 0 joins, -1 leaves, -2 leaves as a static member that will be back
 	ClientID, ClientHost    string
+	Viewer                  Viewer // nil: the client sees all topics
 	// What has not changed since the last heartbeat need not be said again.
 	Rack, Assignor string        // "": as before
 	Rebalance      time.Duration // negative: as before
@@ -100,6 +101,7 @@ func (m *Machine) hear(g *group, h *ConsumerHeartbeat, heard *Heard) (*group, er
 	had := mem.has
 	c.assignmentInterval = h.AssignmentInterval
 	changed := c.update(mem, h)
+	c.view(mem, h.Viewer)
 	c.refresh(h.See, changed)
 	c.reconcile(mem, &h.Owned)
 	m.timers.set(&mem.session, m.now.Add(h.Session))

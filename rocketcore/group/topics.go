@@ -1,7 +1,9 @@
 package group
 
 import (
+	"cmp"
 	"encoding/binary"
+	"fmt"
 	"hash/fnv"
 	"slices"
 
@@ -11,7 +13,7 @@ import (
 
 // Topics are the topics that there are at one moment, as consumers name them. They don't change.
 type Topics interface {
-	// Version is another one for topics that have come, gone or grown.
+	// Version is another one for topics that have come, gone or grown, and when a Viewer may see others.
 	Version() uint64
 	// Named finds a topic.
 	Named(name string) (Topic, bool)
@@ -20,6 +22,9 @@ type Topics interface {
 	// Matching lists the topics whose whole name a regular expression (RE2) matches. An error wraps ErrInvalidRegex.
 	Matching(regex string) ([]Topic, error)
 }
+
+// A Viewer is a client that may not see all topics. Its regular expression matches only those that it sees. Viewers that are equal see the same.
+type Viewer interface{ Sees(topic string) bool }
 
 // Topic is one of them.
 type Topic struct {
@@ -46,7 +51,7 @@ func (c *consumerGroup) subscriptions(topics Topics) *subscriptions {
 			reads[i] = reads[i-1]
 			continue
 		}
-		for t := range mem.reads(topics, s.names) {
+		for t := range mem.reads(topics, cmp.Or(mem.viewer, c.viewer), s.names) {
 			found[t.ID] = assignor.Topic{ID: t.ID, Partitions: t.Partitions}
 			reads[i] = append(reads[i], t.ID)
 		}
@@ -61,7 +66,6 @@ func (c *consumerGroup) subscriptions(topics Topics) *subscriptions {
 		index[t.ID] = i
 		hash.Write(binary.LittleEndian.AppendUint32(t.ID[:], uint32(t.Partitions)))
 	}
-	s.digest = hash.Sum64()
 	for i := range reads {
 		if i > 0 && len(reads[i]) > 0 && len(reads[i-1]) == len(reads[i]) && &reads[i][0] == &reads[i-1][0] {
 			s.members[i] = s.members[i-1]
@@ -73,16 +77,30 @@ func (c *consumerGroup) subscriptions(topics Topics) *subscriptions {
 		slices.Sort(s.members[i])
 		s.members[i] = slices.Compact(s.members[i])
 	}
+	for i, mem := range c.members { // a topic may be hidden from one member while others read it
+		if mem.regex != "" && c.viewer != nil && len(s.members[i]) < len(s.topics) {
+			hash.Write(fmt.Append(nil, mem.id, s.members[i]))
+		}
+	}
+	s.digest = hash.Sum64()
 	return s
+}
+
+// view notes who a member's client is. Its expression is compared anew if that is somebody else than was assumed.
+func (c *consumerGroup) view(mem *consumerMember, viewer Viewer) {
+	if mem.regex != "" && cmp.Or(mem.viewer, c.viewer) != viewer || c.viewer == nil && viewer != nil {
+		c.seen = 0
+	}
+	mem.viewer, c.viewer = viewer, cmp.Or(c.viewer, viewer)
 }
 
 // readsLike says that two members have the same subscription.
 func (mem *consumerMember) readsLike(o *consumerMember) bool {
-	return mem.regex == o.regex && slices.Equal(mem.topics, o.topics)
+	return mem.regex == o.regex && (mem.regex == "" || mem.viewer == o.viewer) && slices.Equal(mem.topics, o.topics)
 }
 
 // reads yields the topics that a member reads, perhaps twice, and notes their names and those of topics that are not there.
-func (mem *consumerMember) reads(topics Topics, names map[string]bool) func(yield func(Topic) bool) {
+func (mem *consumerMember) reads(topics Topics, viewer Viewer, names map[string]bool) func(yield func(Topic) bool) {
 	return func(yield func(Topic) bool) {
 		for _, name := range mem.topics {
 			names[name] = true
@@ -95,6 +113,9 @@ func (mem *consumerMember) reads(topics Topics, names map[string]bool) func(yiel
 		}
 		matching, _ := topics.Matching(mem.regex) // it was checked when it came
 		for _, t := range matching {
+			if viewer != nil && !viewer.Sees(t.Name) {
+				continue
+			}
 			names[t.Name] = true
 			if !yield(t) {
 				return

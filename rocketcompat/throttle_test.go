@@ -1,0 +1,63 @@
+package rocketcompat
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/quota"
+	"github.com/duolog/duolog/protocol/remoting"
+)
+
+// withImage is a cluster of which only the metadata is asked for.
+type withImage struct {
+	Cluster
+	img *image.Image
+}
+
+func (c withImage) Image() *image.Image { return c.img }
+
+// lasting is a connection whose listener does not close.
+type lasting struct{ Connection }
+
+func (lasting) Draining() <-chan struct{} { return nil }
+
+// TestQuotasSlowClients: answers come late, and never so late that the client has given up. Each limit is 100 a second, and ten seconds' worth is free.
+func TestQuotasSlowClients(t *testing.T) {
+	send := func(bytes int) *remoting.Command {
+		return &remoting.Command{Code: int32(remoting.SendMessageV2), Body: make([]byte, bytes)}
+	}
+	poll := pullRequest("T", 0, 0, with("sysFlag", "2"), with("suspendTimeoutMillis", "15000"))
+	pop := popRequest("g", "T", with("pollTime", "3000"))
+	type step struct {
+		request *remoting.Command
+		late    time.Duration
+		code    remoting.ResponseCode
+	}
+	for name, steps := range map[string][]step{
+		"sends": {{send(1000), 0, remoting.Success}, {send(100), time.Second, remoting.Success}, {send(5000), maxHoldBack, remoting.Success}},
+		"pulls": {{poll, 5 * time.Second, remoting.Success}, {pullRequest("T", 0, 0, with("sysFlag", "0")), maxHoldBack, remoting.Success}, {poll, 15 * time.Second, remoting.Success}},
+		"pops":  {{pop, 0, remoting.Success}, {pop, 3 * time.Second, remoting.PollingTimeout}, {pop, 2 * time.Second, remoting.PollingTimeout}, {pop, 0, remoting.Success}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				img, err := new(image.Image).Apply(&image.Quota{
+					Entity: image.QuotaEntity{User: image.QuotaOf("alice")}, Limits: map[string]float64{controller.ProducerByteRate: 100, controller.ConsumerByteRate: 100},
+				})
+				must.OK(t, err)
+				f := &Front{cluster: withImage{img: img}, quotas: new(quota.Limits)}
+				found := serves(now(func(r *request) *remoting.Command { return r.body([]byte(strings.Repeat("x", 1500)), nil) }), "")
+				for i, s := range steps {
+					r, began := &request{Request: &remoting.Request{Command: s.request}, front: f, conn: lasting{}, principal: "User:alice"}, time.Now()
+					if code := codeOf(r.limited(found).Await(t.Context())); code != s.code || time.Since(began) != s.late {
+						t.Errorf("request %d: %v after %v, want %v after %v", i+1, code, time.Since(began), s.code, s.late)
+					}
+				}
+			})
+		})
+	}
+}
