@@ -134,6 +134,19 @@ func (p permission) and(q permission) permission {
 	return permission{p.says + ", " + q.says, func(r *request) []need { return append(p.of(r), q.of(r)...) }}
 }
 
+// toolsGroup is the group in whose name tools look at messages (MixAll.TOOLS_CONSUMER_GROUP).
+const toolsGroup = "TOOLS_CONSUMER"
+
+// pulling asks of a tool that commits nothing what a Fetch asks of Kafka's clients.
+var pulling = permission{"Read on the topic, and on the group unless that is " + toolsGroup + " and nothing is committed", func(r *request) []need {
+	fields := r.Reader()
+	group, topic := fields.OptionalString("consumerGroup"), r.front.topicNeed(image.Read, fields.OptionalString("topic"))
+	if group == toolsGroup && fields.OptionalInt32("sysFlag", 0)&remoting.PullCommitOffset == 0 {
+		return []need{topic}
+	}
+	return []need{{image.Read, image.GroupResource, group}, topic}
+}}
+
 // sending needs Write on a topic, and Create where it makes the topic.
 func sending(field string) permission {
 	return permission{"Write on the topic, Create if it makes the topic", func(r *request) []need {

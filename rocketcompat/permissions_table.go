@@ -15,8 +15,8 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.RecallMessage:      onTopic(image.Write, "topic"),
 	remoting.EndTransaction:     {"Write on the message's topic", decides},
 
-	remoting.PullMessage:                onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
-	remoting.LitePullMessage:            onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
+	remoting.PullMessage:                pulling,
+	remoting.LitePullMessage:            pulling,
 	remoting.PopMessage:                 onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
 	remoting.AckMessage:                 settling,
 	remoting.BatchAckMessage:            {"Read on the group and on the topics", acknowledges},

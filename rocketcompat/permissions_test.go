@@ -206,3 +206,18 @@ func TestForwardedRequestsAsk(t *testing.T) {
 		t.Error("a client of another node is taken for one of this node")
 	}
 }
+
+// TestToolsReadWithoutAGroup: Read on the topic is enough to look at it.
+func TestToolsReadWithoutAGroup(t *testing.T) {
+	n, nobody, root := openGuarded(t)
+	n.topic("T", 1)
+	wantCode(t, root.call(sendV2("T", 0, "paid", "")), remoting.Success)
+	pull := func(group, flags string) *remoting.Command {
+		return nobody.call(pullRequest("T", 0, 0, with("consumerGroup", group), with("sysFlag", flags)))
+	}
+	wantCode(t, pull(toolsGroup, "4"), remoting.NoPermission)
+	n.allow(image.Read, image.TopicResource, "T")
+	wantCode(t, pull(toolsGroup, "4"), remoting.Success)
+	wantCode(t, pull(toolsGroup, "5"), remoting.NoPermission)
+	wantCode(t, pull("billing", "4"), remoting.NoPermission)
+}
