@@ -28,6 +28,7 @@ const (
 	keySASLAuthenticate = int16(kmsg.SASLAuthenticate)
 
 	errorUnsupportedMechanism = 33
+	errorIllegalState         = 34
 	errorLoginFailed          = 58
 
 	// maxLoginBytes is what a frame may have of a client that has not logged in (sasl.server.max.receive.size).
@@ -68,6 +69,8 @@ func (s *Server) logIn(conn *Conn, frame wire.Frame, row *served, h Header, body
 	switch {
 	case l.exchange != nil && h.Key == keySASLAuthenticate:
 		return true, s.continueLogin(conn, frame, row, h, body)
+	case l.exchange != nil && h.Key == int16(kmsg.Metadata):
+		return true, s.refuseMetadata(conn, frame, row, h, body)
 	case l.exchange != nil, l.user == "" && h.Key != keyApiVersions && h.Key != keySASLHandshake:
 		return true, fmt.Errorf("%w: the client sends %s, and has yet to log in; is it set to a security protocol with SASL?", wire.ErrLogin, row.api.Key.Name())
 	case h.Key == keySASLHandshake && (l.user == "" || l.session() > 0 && now.Sub(l.since) >= sessionLeast):
@@ -76,6 +79,22 @@ func (s *Server) logIn(conn *Conn, frame wire.Frame, row *served, h Header, body
 		return false, l.check()
 	}
 	return false, nil
+}
+
+// refuseMetadata ends a login that the client takes for finished, with Kafka's code. kafkajs does so after its token was refused, and would connect
+// again and again if it got no answer.
+func (s *Server) refuseMetadata(conn *Conn, frame wire.Frame, row *served, h Header, body []byte) error {
+	decoded, _, err := decodeBody(h, body)
+	if err != nil {
+		return err
+	}
+	response := kmsg.NewPtrMetadataResponse()
+	response.ErrorCode = errorIllegalState
+	for _, t := range decoded.(*kmsg.MetadataRequest).Topics {
+		response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{ErrorCode: errorIllegalState, Topic: cmp.Or(t.Topic, new("")), TopicID: t.TopicID})
+	}
+	_, why := conn.login.exchange.Next(nil) // no mechanism takes an empty message, and a refused token has its reason
+	return cmp.Or(s.queue(frame, row, h, &Request{Conn: conn, Received: time.Now()}, Now(response)), fmt.Errorf("%w: it has not finished: %w", wire.ErrLogin, why))
 }
 
 // check says why a login holds no longer. A new password ends none: the user's clients get it one after the other.

@@ -135,7 +135,11 @@ func TestNobodyIsServedBeforeALogin(t *testing.T) {
 		} {
 			c := g.dial()
 			before(c)
-			if answer, ok := ask(t, c, kmsg.NewPtrMetadataRequest(), 9); ok || len(g.asked) > 0 {
+			answer, ok := ask(t, c, kmsg.NewPtrMetadataRequest(), 13)
+			if ok && answer.(*kmsg.MetadataResponse).ErrorCode == errorIllegalState { // within a login, which ends by that
+				answer, ok = ask(t, c, say(rightPassword), 2)
+			}
+			if ok || len(g.asked) > 0 {
 				t.Errorf("after %s a request is answered %+v", name, answer)
 			}
 		}
