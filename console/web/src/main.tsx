@@ -1,10 +1,4 @@
 import { render } from 'preact'
-import { t } from './i18n'
+import { App } from './shell/app'
 
-render(
-  <main>
-    <h1>{t('Overview')}</h1>
-    <a href="metrics">{t('Metrics')}</a>
-  </main>,
-  document.getElementById('app')!,
-)
+render(<App />, document.getElementById('app')!)

@@ -1,0 +1,157 @@
+import { useState } from 'preact/hooks'
+import { api, call, type Schema } from '../api/client'
+import { useQuery } from '../api/hooks'
+import { cli } from '../command'
+import { number } from '../format'
+import { t } from '../i18n'
+import { href } from '../router'
+import { Action, ActionButton } from '../ui/action'
+import { DialogButton } from '../ui/dialog'
+import { Input } from '../ui/form'
+import { Card, Page } from '../ui/layout'
+import { List, listParams } from '../ui/list'
+import { Empty, Loaded } from '../ui/status'
+import type { Column } from '../ui/table'
+import { toast } from '../ui/toast'
+import { Time, TopicLink } from '../ui/values'
+import { MessageBrowser, messageColumns } from './messages/browser'
+
+type Message = Schema['Message']
+
+const NoDeadLetters = () => (
+  <Empty title={t('No dead letters')} hint={t('A message ends up here when a group has used up its retries.')} command={cli('dlq list')} />
+)
+
+export function DeadLetterGroupsPage() {
+  const query = listParams(['name', 'messages', 'retries', 'last'])
+  const groups = useQuery((signal) => call(api.GET('/dlq', { params: { query }, signal })), [query])
+  return (
+    <Page title={t('Retries and dead letters')}>
+      <List
+        query={groups}
+        rowKey={(row) => row.group}
+        empty={<NoDeadLetters />}
+        columns={[
+          { label: t('Group'), kind: 'name', sort: 'name', cell: ({ group }) => <a href={href(['dlq', group])}>{group}</a> },
+          {
+            label: t('Pending retries'),
+            kind: 'number',
+            sort: 'retries',
+            cell: ({ retries, retryTopic }) =>
+              retries && retryTopic ? <a href={href(['delayed'], { topic: retryTopic })}>{number(retries)}</a> : number(retries),
+          },
+          { label: t('Dead letters'), kind: 'number', sort: 'messages', cell: (row) => number(row.messages) },
+          { label: t('Latest dead letter'), kind: 'number', sort: 'last', cell: ({ last }) => (last ? <Time at={last} /> : '') },
+        ]}
+        actions={(row) => row.messages > 0 && <QueueActions group={row.group} />}
+      />
+    </Page>
+  )
+}
+
+export function DeadLettersPage({ group }: { group: string }) {
+  const [selected, setSelected] = useState<string[]>([])
+  const query = useQuery((signal) => call(api.GET('/dlq', { params: { query: { search: group, limit: 1000 } }, signal })))
+  const topic = query.data?.items.find((row) => row.group === group && row.messages > 0)?.topic
+
+  function checkbox({ broker, partition, offset }: Message) {
+    const place = `${broker}/${partition}@${offset}`
+    const checked = selected.includes(place)
+    return (
+      <input
+        type="checkbox"
+        aria-label={place}
+        checked={checked}
+        onChange={() => setSelected(checked ? selected.filter((other) => other !== place) : [...selected, place])}
+      />
+    )
+  }
+
+  const { offset, stored, key, body } = messageColumns(topic ?? '')
+  const columns: Column<Message>[] = [
+    { label: t('Select'), cell: checkbox },
+    offset,
+    stored,
+    key,
+    { label: t('Origin'), cell: origin },
+    { label: t('Attempts'), kind: 'number', cell: (message) => message.reconsumeTimes },
+    body,
+  ]
+  const buttons = topic && (
+    <>
+      {selected.length > 0 && (
+        <DialogButton label={t('Redrive selected ({n})', { n: selected.length })} kind="primary">
+          <Redrive group={group} places={selected} done={() => setSelected([])} />
+        </DialogButton>
+      )}
+      <QueueActions group={group} />
+    </>
+  )
+  return (
+    <Page title={group} parent={<a href={href(['dlq'])}>{t('Retries and dead letters')}</a>} actions={buttons}>
+      <Loaded query={query}>
+        {() =>
+          topic ? (
+            <MessageBrowser topic={topic} columns={columns} />
+          ) : (
+            <Card>
+              <NoDeadLetters />
+            </Card>
+          )
+        }
+      </Loaded>
+    </Page>
+  )
+}
+
+function origin({ properties }: Message) {
+  const topic = properties.DLQ_ORIGIN_TOPIC ?? properties.RETRY_TOPIC
+  return topic && <TopicLink topic={topic} />
+}
+
+function QueueActions({ group }: { group: string }) {
+  return (
+    <>
+      <DialogButton label={t('Redrive all')}>
+        <Redrive group={group} />
+      </DialogButton>
+      <ActionButton
+        label={t('Purge')}
+        title={t('Purge {name}', { name: group })}
+        hint={t('All dead letters of the group are deleted for good.')}
+        danger
+        confirm={group}
+        command={cli('dlq purge', [group])}
+        run={() => call(api.POST('/dlq/purge', { params: { query: { group } } }))}
+      />
+    </>
+  )
+}
+
+function Redrive({ group, places, done }: { group: string; places?: string[]; done?: () => void }) {
+  const [to, setTo] = useState('')
+  return (
+    <Action
+      title={t('Redrive dead letters of {group}', { group })}
+      label={t('Redrive')}
+      command={cli('dlq resend', [group, ...(places ?? [])], { to })}
+      run={() => call(api.POST('/dlq/resend', { params: { query: { group } }, body: { places, to: to || undefined } }))}
+      done={({ resent }) => {
+        toast(t('Messages sent again: {n}.', { n: number(resent) }))
+        done?.()
+      }}
+    >
+      <p>
+        {places
+          ? t('The selected messages are sent again. They also stay in the dead-letter queue.')
+          : t('All messages are sent again, and then deleted from the dead-letter queue.')}
+      </p>
+      <Input
+        label={t('Topic')}
+        hint={t('Leave it empty to deliver to this group alone. In a topic, every group gets them.')}
+        value={to}
+        onChange={setTo}
+      />
+    </Action>
+  )
+}

@@ -1,0 +1,148 @@
+import { api, call, type Schema } from '../api/client'
+import { useQuery, type Query } from '../api/hooks'
+import { cli } from '../command'
+import { bytes, dateTime, day, duration, hour, minute, number, sum } from '../format'
+import { t } from '../i18n'
+import { param, setParams } from '../router'
+import { ActionButton } from '../ui/action'
+import { Chart } from '../ui/charts'
+import { Input, Segments, useSearchForm } from '../ui/form'
+import { Card, Page } from '../ui/layout'
+import { NoMatch } from '../ui/list'
+import { Empty, Loaded, Notice, SilentNodes } from '../ui/status'
+import { Table } from '../ui/table'
+import { Time, TopicLink, TraceLink } from '../ui/values'
+
+const spans = [10 * minute, hour, day, 7 * day, 40 * day]
+const maxListed = 200
+
+export function DelayedPage() {
+  const topic = param('topic') || undefined
+  const query = { topic, key: param('key') || undefined, limit: maxListed }
+  const list = useQuery((signal) => call(api.GET('/delayed', { params: { query }, signal })), [query], { poll: !query.key })
+  return (
+    <Page title={t('Delayed messages')} actions={topic && <DeliverAll topic={topic} />}>
+      <DueChart topic={topic} lastDue={list.data?.delayed.at(-1)?.due} />
+      <Pending topic={topic} list={list} />
+    </Page>
+  )
+}
+
+/** Unless a period was chosen, the chart takes the shortest that holds the listed messages. */
+function DueChart({ topic, lastDue = 0 }: { topic?: string; lastDue?: number }) {
+  const fitting = spans.find((span) => Date.now() + span > lastDue) ?? Math.max(...spans)
+  const query = { topic, spanMs: spans.find((span) => String(span) === param('span')) ?? fitting }
+  const due = useQuery((signal) => call(api.GET('/delayed/due', { params: { query }, signal })), [query])
+  const options = Object.fromEntries(spans.map((span) => [span, duration(span)]))
+  return (
+    <Card
+      title={t('What is due when')}
+      actions={<Segments label={t('Period')} options={options} value={String(query.spanMs)} onChange={(span) => setParams({ span })} />}
+    >
+      <Loaded query={due}>
+        {({ from, stepMs, counts, partial, silent }) => (
+          <>
+            <SilentNodes nodes={silent} />
+            {partial && <Notice tone="warn">{t('Counting stopped at its cost limit. More messages are due than the chart shows.')}</Notice>}
+            <Chart
+              kind="bars"
+              label={t('What is due when')}
+              series={[{ name: t('Due in this period'), tone: 'accent', values: counts }]}
+              format={number}
+              summary={sum}
+              times={counts.map((_, i) => dateTime(from + i * stepMs).slice(query.spanMs < day ? 11 : 5, 16))}
+            />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+function Pending({ topic, list }: { topic?: string; list: Query<{ pending: number; delayed: Schema['Delayed'][] }> }) {
+  const { bind, onSubmit } = useSearchForm(['topic', 'key'])
+  const empty = (
+    <Empty
+      title={t('No delayed messages')}
+      hint={t('Clients of both protocols can send them.')}
+      command={cli('produce', [topic ?? 'reminders', 'call Ann'], { delay: '10m' })}
+    />
+  )
+  return (
+    <Card>
+      <form class="filters" role="search" onSubmit={onSubmit}>
+        <Input label={t('Topic')} placeholder={t('All')} {...bind('topic')} />
+        <Input label={t('Key')} {...bind('key')} />
+        <button>{t('Search')}</button>
+      </form>
+      <Loaded query={list}>
+        {({ pending, delayed }) => (
+          <>
+            {pending > 0 && (
+              <div class="toolbar">
+                <small>
+                  {t('Waiting in all topics: {pending}. The list shows up to {limit} that are due next.', {
+                    pending: number(pending),
+                    limit: maxListed,
+                  })}
+                </small>
+              </div>
+            )}
+            <Table
+              rows={delayed}
+              size={20}
+              rowKey={(message) => message.handle}
+              empty={param('key') ? <NoMatch /> : empty}
+              columns={[
+                { label: t('Key'), kind: 'name', cell: (message) => <TraceLink {...message} /> },
+                { label: t('Topic'), kind: 'name', cell: (message) => <TopicLink topic={message.topic} /> },
+                { label: t('Due at'), cell: (message) => <Time at={message.due} /> },
+                { label: t('Time left'), kind: 'number', cell: (message) => duration(message.due - Date.now()) },
+                { label: t('Messages'), kind: 'number', cell: (message) => number(message.records) },
+                { label: t('Size'), kind: 'number', cell: (message) => bytes(message.bytes) },
+              ]}
+              actions={(message) => <DelayedActions {...message} />}
+            />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+function DelayedActions({ handle }: Schema['Delayed']) {
+  const body = { handles: [handle] }
+  return (
+    <>
+      <ActionButton
+        label={t('Deliver now')}
+        title={t('Deliver now')}
+        hint={t('Consumers get the message now, and not again at its due time.')}
+        command={cli('delay flush', [], { handle })}
+        run={() => call(api.POST('/delayed/deliver', { body }))}
+      />
+      <ActionButton
+        label={t('Recall')}
+        title={t('Recall')}
+        hint={t('No consumer will ever get the message.')}
+        danger
+        command={cli('delay recall', [handle])}
+        run={() => call(api.POST('/delayed/recall', { body }))}
+      />
+    </>
+  )
+}
+
+function DeliverAll({ topic }: { topic: string }) {
+  return (
+    <ActionButton
+      label={t('Deliver all now')}
+      title={t('Deliver all now')}
+      hint={t('Consumers get all delayed messages of {topic} now, whatever their keys.', { topic })}
+      danger
+      confirm={topic}
+      command={cli('delay flush', [topic])}
+      run={() => call(api.POST('/delayed/deliver', { body: { topic } }))}
+    />
+  )
+}

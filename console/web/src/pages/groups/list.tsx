@@ -1,0 +1,48 @@
+import { api, call, session } from '../../api/client'
+import { useQuery } from '../../api/hooks'
+import { quote } from '../../command'
+import { number } from '../../format'
+import { t } from '../../i18n'
+import { Page } from '../../ui/layout'
+import { List, listParams } from '../../ui/list'
+import { Empty } from '../../ui/status'
+import { Badge, GroupLink, Stacked } from '../../ui/values'
+import { GroupState, GroupType, LagTrend, timeLag } from './values'
+
+export const GroupsPage = () => (
+  <Page title={t('Groups')}>
+    <GroupList />
+  </Page>
+)
+
+/** With a topic, GroupList shows the groups that read it, and their lag in it. */
+export function GroupList({ topic }: { topic?: string }) {
+  const query = { ...listParams(['name', 'members', 'lag', 'lagMs']), topic }
+  const groups = useQuery((signal) => call(api.GET('/groups', { params: { query }, signal })), [query])
+  const consume = `kcat -b ${quote(session.value?.kafka ?? '')} -G billing ${quote(topic ?? 'orders')}`
+  return (
+    <List
+      query={groups}
+      rowKey={(row) => row.group}
+      empty={<Empty title={t('No groups yet')} hint={t('A group appears when its first consumer joins.')} command={consume} />}
+      columns={[
+        {
+          label: t('Name'),
+          kind: 'name',
+          sort: 'name',
+          cell: (row) => (
+            <Stacked note={row.clash && <Badge tone="bad">{t('Subscriptions differ')}</Badge>}>
+              <GroupLink group={row.group} />
+            </Stacked>
+          ),
+        },
+        { label: t('Type'), cell: (row) => <GroupType type={row.type} /> },
+        { label: t('State'), cell: (row) => <GroupState {...row} /> },
+        { label: t('Members'), kind: 'number', sort: 'members', cell: (row) => number(row.members) },
+        { label: t('Topics'), kind: 'number', cell: (row) => number(row.topics) },
+        { label: t('Lag'), kind: 'number', sort: 'lag', cell: (row) => <LagTrend lag={row.lag} answer={row} /> },
+        { label: t('Time lag'), kind: 'number', sort: 'lagMs', cell: timeLag },
+      ]}
+    />
+  )
+}

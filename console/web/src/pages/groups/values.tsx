@@ -1,0 +1,42 @@
+import { useMemo, useRef } from 'preact/hooks'
+import type { Schema } from '../../api/client'
+import { duration, none, number } from '../../format'
+import { t } from '../../i18n'
+import { Sparkline } from '../../ui/charts'
+import { Badge, type Tone } from '../../ui/values'
+
+export function GroupType({ type }: Pick<Schema['GroupRow'], 'type'>) {
+  const types: Record<typeof type, [Tone, string]> = {
+    classic: ['kafka', t('Kafka classic')],
+    consumer: ['kafka', 'Kafka KIP-848'],
+    share: ['kafka', t('Kafka share')],
+    rocketmq: ['rocketmq', 'RocketMQ'],
+    pop: ['rocketmq', 'RocketMQ POP'],
+    offsets: ['neutral', t('Offsets only')],
+  }
+  const [tone, label] = types[type]
+  return <Badge tone={tone}>{label}</Badge>
+}
+
+export function GroupState({ state, paused }: { state: string; paused?: boolean }) {
+  if (paused) return <Badge tone="warn">{t('Paused')}</Badge>
+  if (state === 'Stable') return <Badge tone="good">{t('Stable')}</Badge>
+  if (state === 'Empty' || state === 'Dead') return <Badge>{t('No members')}</Badge>
+  return <Badge tone="warn">{t('Rebalancing')}</Badge>
+}
+
+export const timeLag = ({ lagMs }: { lagMs: number }) => (lagMs > 0 ? duration(lagMs) : none)
+
+const maxSamples = 60
+
+/** LagTrend draws the lag since the page was opened. Each new answer of the node adds a sample. */
+export function LagTrend({ lag, answer }: { lag: number; answer: object }) {
+  const samples = useRef([lag])
+  const values = useMemo(() => (samples.current = [...samples.current, lag].slice(-maxSamples)), [answer])
+  return (
+    <>
+      {number(lag)}
+      <Sparkline values={values} />
+    </>
+  )
+}

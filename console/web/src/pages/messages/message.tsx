@@ -1,0 +1,127 @@
+import { useState } from 'preact/hooks'
+import { session, type Schema } from '../../api/client'
+import { useQuery } from '../../api/hooks'
+import { cli, curl, quote, url } from '../../command'
+import { dateTime } from '../../format'
+import { t } from '../../i18n'
+import { href } from '../../router'
+import { Copyable } from '../../ui/copyable'
+import { Dialog, DialogButton, openDialog } from '../../ui/dialog'
+import { Segments } from '../../ui/form'
+import { Details } from '../../ui/layout'
+import { Loaded } from '../../ui/status'
+import { Protocol } from '../../ui/values'
+import { Body } from './body'
+import { messagePath, readMessage, type Place } from './place'
+import { Produce, Resend } from './produce'
+
+type Message = Schema['Message']
+
+/** Only messages in RocketMQ's format have a born host. The command line and the HTTP API write that format too. */
+export const Source = ({ bornHost }: Message) => <Protocol name={bornHost ? 'rocketmq' : 'kafka'} />
+
+/** A click shows the message over the list. The link itself leads to the message's own page. */
+export function MessageLink(place: Place) {
+  function onClick(event: MouseEvent) {
+    if (event.ctrlKey || event.metaKey || event.shiftKey) return
+    event.preventDefault()
+    openDialog(
+      <Dialog kind="drawer" title={t('Message in {topic}', { topic: place.topic })}>
+        <MessageView {...place} />
+      </Dialog>,
+    )
+  }
+  return (
+    <a class="row-link" href={href(messagePath(place))} aria-haspopup="dialog" onClick={onClick}>
+      {place.offset}
+    </a>
+  )
+}
+
+export function MessageView(place: Place) {
+  const query = useQuery((signal) => readMessage(place, signal), messagePath(place), { poll: false })
+  return (
+    <Loaded query={query}>
+      {(message) => (
+        <>
+          <MessageActions {...message} topic={place.topic} />
+          <Body key={message.offsetMsgId} message={message} />
+          <div class="columns">
+            <div>
+              <h3>{t('Metadata')}</h3>
+              <Metadata {...message} />
+            </div>
+            <div>
+              <h3>{t('Headers (properties)')}</h3>
+              <Details entries={Object.entries(message.properties)} />
+            </div>
+          </div>
+          <ReadCommands {...place} />
+        </>
+      )}
+    </Loaded>
+  )
+}
+
+function MessageActions(message: Message) {
+  const key = message.uniqueId ?? message.keys
+  return (
+    <div class="row">
+      {key && (
+        <a class="button" href={href(['trace'], { key })}>
+          {t('Trace')}
+        </a>
+      )}
+      <DialogButton label={t('Resend')}>
+        <Resend {...message} />
+      </DialogButton>
+      <DialogButton label={t('Edit and send')}>
+        <Produce topic={message.topic} original={message} />
+      </DialogButton>
+      <a class="button" href={url([...messagePath(message), 'body'])} download>
+        {t('Download body')}
+      </a>
+      <a class="button" href={href(messagePath(message))}>
+        {t('Permalink')}
+      </a>
+    </div>
+  )
+}
+
+function Metadata(message: Message) {
+  return (
+    <Details
+      entries={[
+        [t('Key'), message.keys],
+        [t('Tag'), message.tag],
+        [t('Partition'), message.partition],
+        [t('Offset'), message.offset],
+        [t('Format'), <Source {...message} />],
+        [t('Created at'), dateTime(message.born)],
+        [t('Stored at'), dateTime(message.stored)],
+        [t('Producer'), message.bornHost],
+        [t('Retries'), message.reconsumeTimes],
+        [t('Message ID'), message.uniqueId && <code>{message.uniqueId}</code>],
+        [t('Offset message ID'), <code>{message.offsetMsgId}</code>],
+      ]}
+    />
+  )
+}
+
+function ReadCommands({ topic, partition, offset }: Place) {
+  const [tool, setTool] = useState('duolog')
+  const commands: Record<string, string> = {
+    duolog: cli('get', [topic], { partition, offset }),
+    kcat: `kcat -C -b ${quote(session.value?.kafka ?? '')} -t ${quote(topic)} -p ${partition} -o ${offset} -c 1`,
+    curl: curl('GET', url(messagePath({ topic, partition, offset }))),
+  }
+  return (
+    <div class="field">
+      <div class="spread">
+        <h3>{t('Read it on the command line')}</h3>
+        <Segments label={t('Tool')} value={tool} onChange={setTool} options={{ duolog: 'duolog', kcat: 'kcat', curl: 'curl' }} />
+      </div>
+      <Copyable text={commands[tool] ?? ''} />
+    </div>
+  )
+}

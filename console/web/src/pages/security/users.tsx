@@ -1,0 +1,109 @@
+import { api, call, type Schema } from '../../api/client'
+import { useQuery } from '../../api/hooks'
+import { cli } from '../../command'
+import { t } from '../../i18n'
+import { href } from '../../router'
+import { Action, ActionButton } from '../../ui/action'
+import { Copyable } from '../../ui/copyable'
+import { Dialog, DialogButton, openDialog } from '../../ui/dialog'
+import { Checkbox, Input, useForm } from '../../ui/form'
+import { Card } from '../../ui/layout'
+import { Empty, Loaded } from '../../ui/status'
+import { Table } from '../../ui/table'
+import { toast } from '../../ui/toast'
+import { Badge } from '../../ui/values'
+
+export function Users() {
+  const query = useQuery((signal) => call(api.GET('/users', { signal })))
+  return (
+    <Card
+      title={t('Users')}
+      actions={
+        <DialogButton label={t('Add user')} kind="primary">
+          <SetUser />
+        </DialogButton>
+      }
+    >
+      <Loaded query={query}>
+        {(users) => (
+          <Table
+            rows={users}
+            rowKey={({ user }) => user}
+            empty={
+              <Empty
+                title={t('No users yet')}
+                hint={t('One user works for both protocols and for this console.')}
+                command={cli('user add', ['alice'])}
+              />
+            }
+            columns={[
+              {
+                label: t('User'),
+                kind: 'name',
+                cell: ({ user }) => <a href={href(['security', 'permissions'], { search: user })}>{user}</a>,
+              },
+              {
+                label: t('Mechanisms'),
+                cell: ({ credentials }) => (
+                  <div class="row">
+                    {credentials.map(({ mechanism }) => (
+                      <Badge key={mechanism}>{mechanism}</Badge>
+                    ))}
+                  </div>
+                ),
+              },
+            ]}
+            actions={(row) => (
+              <>
+                <DialogButton label={t('Change password')}>
+                  <SetUser existing={row} />
+                </DialogButton>
+                <ActionButton
+                  label={t('Delete')}
+                  title={t('Delete {name}', { name: row.user })}
+                  hint={t('The user can no longer log in.')}
+                  danger
+                  command={cli('user remove', [row.user])}
+                  run={() => call(api.DELETE('/users', { params: { query: { user: row.user } } }))}
+                />
+              </>
+            )}
+          />
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+function SetUser({ existing }: { existing?: Schema['User'] }) {
+  const signs = existing?.credentials.some(({ mechanism }) => !mechanism.startsWith('SCRAM')) ?? false
+  const { form, bind } = useForm({ user: existing?.user ?? '', password: '', rocketmq: signs })
+  return (
+    <Action
+      title={existing ? t('Change the password of {user}', { user: existing.user }) : t('Add user')}
+      label={t('Save')}
+      command={cli('user add', [form.user || 'NAME'], { 'password-file': form.password && '-', rocketmq: form.rocketmq })}
+      run={() => call(api.POST('/users', { body: { ...form, password: form.password || undefined } }))}
+      done={({ user, password }) => (password ? openDialog(<NewPassword user={user} password={password} />) : toast(t('Done.')))}
+    >
+      {!existing && <Input label={t('User')} hint={t('If the user exists, this replaces its password.')} required {...bind('user')} />}
+      <Input
+        label={t('Password')}
+        hint={t('Leave it empty to get a random one.')}
+        type="password"
+        autocomplete="new-password"
+        {...bind('password')}
+      />
+      <Checkbox label={t('Also for RocketMQ clients, as access key and secret key')} {...bind('rocketmq')} />
+    </Action>
+  )
+}
+
+function NewPassword({ user, password }: { user: string; password: string }) {
+  return (
+    <Dialog title={t('Password of {user}', { user })}>
+      <p>{t('Copy it now. It is not shown again.')}</p>
+      <Copyable text={password} />
+    </Dialog>
+  )
+}

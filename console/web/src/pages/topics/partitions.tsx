@@ -1,0 +1,91 @@
+import { useState } from 'preact/hooks'
+import { api, call, type Schema } from '../../api/client'
+import { cli } from '../../command'
+import { bytes, known, number, percent, sum } from '../../format'
+import { t } from '../../i18n'
+import { href } from '../../router'
+import { Action } from '../../ui/action'
+import { Meter } from '../../ui/charts'
+import { DialogButton } from '../../ui/dialog'
+import { Input } from '../../ui/form'
+import { Card } from '../../ui/layout'
+import { Table } from '../../ui/table'
+import { replicaColumns } from '../cluster'
+
+type Partition = Schema['Partition']
+
+export const records = ({ start, end }: Partition) => (start < 0 || end < 0 ? 0 : end - start)
+
+export function Partitions({ name: topic, partitions }: Schema['Topic']) {
+  const counts = partitions.map(records)
+  const largest = counts.reduce((a, b) => Math.max(a, b), 0)
+  const mean = sum(counts) / counts.length
+  const skew = (p: Partition) => (mean > 0 ? (records(p) > mean ? '+' : '') + percent(records(p) / mean - 1) : '')
+  return (
+    <Card
+      title={t('Partitions (queues)')}
+      actions={
+        <DialogButton label={t('Add partitions')}>
+          <AddPartitions topic={topic} count={partitions.length} />
+        </DialogButton>
+      }
+    >
+      <Table<Partition>
+        rows={partitions}
+        rowKey={(p) => p.partition}
+        columns={[
+          { label: t('Partition'), cell: ({ partition }) => <a href={href(['topics', topic], { partition })}>{partition}</a> },
+          ...replicaColumns(),
+          { label: t('Start offset'), kind: 'number', cell: (p) => known(p.start) },
+          { label: t('End offset'), kind: 'number', cell: (p) => known(p.end) },
+          { label: t('Messages'), kind: 'number', cell: (p) => <Meter share={records(p) / largest}>{number(records(p))}</Meter> },
+          { label: t('Skew'), kind: 'number', cell: skew },
+          { label: t('Size'), kind: 'number', cell: (p) => bytes(p.bytes ?? 0) },
+        ]}
+        actions={(p) => (
+          <DialogButton label={t('Purge')} kind="danger">
+            <PurgePartition topic={topic} {...p} />
+          </DialogButton>
+        )}
+      />
+    </Card>
+  )
+}
+
+function AddPartitions({ topic, count }: { topic: string; count: number }) {
+  const [partitions, setPartitions] = useState(String(count + 1))
+  return (
+    <Action
+      title={t('Add partitions')}
+      label={t('Save')}
+      command={cli('topic alter', [topic], { partitions })}
+      run={() => call(api.PATCH('/topics/{topic}', { params: { path: { topic } }, body: { partitions: Number(partitions) } }))}
+    >
+      <Input
+        label={t('Partitions in total')}
+        hint={t('Keys may map to other partitions afterwards. Partitions cannot be removed.')}
+        type="number"
+        required
+        min={count + 1}
+        value={partitions}
+        onChange={setPartitions}
+      />
+    </Action>
+  )
+}
+
+function PurgePartition({ topic, partition, start, end }: Partition & { topic: string }) {
+  const [before, setBefore] = useState(String(end))
+  return (
+    <Action
+      title={t('Purge partition {partition}', { partition })}
+      label={t('Purge')}
+      danger
+      confirm={topic}
+      command={cli('topic purge', [topic], { partition, before: before || 'OFFSET' })}
+      run={() => call(api.POST('/topics/{topic}/purge', { params: { path: { topic }, query: { partition, before: Number(before) } } }))}
+    >
+      <Input label={t('Delete messages below this offset')} type="number" required min={start} value={before} onChange={setBefore} />
+    </Action>
+  )
+}

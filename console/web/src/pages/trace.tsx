@@ -1,0 +1,133 @@
+import { api, call, type Schema } from '../api/client'
+import { useQuery } from '../api/hooks'
+import { cli } from '../command'
+import { dateTime, duration, number } from '../format'
+import { t } from '../i18n'
+import { href, param } from '../router'
+import { Input, useSearchForm } from '../ui/form'
+import { Card, Details, Page } from '../ui/layout'
+import { Empty, Loaded, Notice } from '../ui/status'
+import { Badge, GroupLink, type Tone } from '../ui/values'
+import { Body } from './messages/body'
+import { Source } from './messages/message'
+import { messagePath } from './messages/place'
+
+const limit = 20
+
+export function TracePage() {
+  const { bind, onSubmit } = useSearchForm(['key', 'topic'])
+  return (
+    <Page title={t('Trace')}>
+      <form class="card padded filters" role="search" onSubmit={onSubmit}>
+        <Input label={t('Key or message ID')} required {...bind('key')} />
+        <Input label={t('Topic')} placeholder={t('All')} {...bind('topic')} />
+        <button class="primary">{t('Search')}</button>
+      </form>
+      {param('key') ? (
+        <Stories />
+      ) : (
+        <Card>
+          <Empty
+            title={t('Find out what became of a message')}
+            hint={t('See when it was stored, retried or given up, and which groups have read it.')}
+            command={cli('trace', ['order-42'])}
+          />
+        </Card>
+      )}
+    </Page>
+  )
+}
+
+function Stories() {
+  const query = { key: param('key'), topic: param('topic') || undefined, limit }
+  const result = useQuery((signal) => call(api.GET('/trace', { params: { query }, signal })), [query], { poll: false })
+  return (
+    <Loaded query={result}>
+      {(stories) => (
+        <>
+          {stories.length === 0 && (
+            <Card>
+              <Empty
+                title={t('No message has this key or ID')}
+                hint={t('The whole key must match. Retention may have deleted the message.')}
+              />
+            </Card>
+          )}
+          {stories.length === limit && <Notice tone="warn">{t('Only the latest {limit} messages are shown.', { limit })}</Notice>}
+          {stories.map((story, i) => (
+            <Story key={story.message?.offsetMsgId ?? i} {...story} />
+          ))}
+        </>
+      )}
+    </Loaded>
+  )
+}
+
+function Story({ message, steps, groups = [] }: Schema['Story']) {
+  const links = message && (
+    <>
+      <Source {...message} />
+      {message.offset >= 0 && <a href={href(messagePath(message))}>{t('Open message')}</a>}
+    </>
+  )
+  return (
+    <Card title={message ? t('Message in {topic}', { topic: message.topic }) : t('Known only from client traces')} actions={links}>
+      <div class="columns padded">
+        <ol class="timeline">
+          {steps.map((step, i) => (
+            <Step key={i} {...step} />
+          ))}
+        </ol>
+        <div class="stack">
+          {message && <Body message={message} />}
+          {groups.length > 0 && (
+            <div>
+              <h3>{t('Groups')}</h3>
+              <Details entries={groups.map((reader) => [reader.group, <ReaderState {...reader} />])} />
+            </div>
+          )}
+        </div>
+      </div>
+    </Card>
+  )
+}
+
+function Step({ what, time, group, place, client, tookMs, failed }: Schema['Step']) {
+  const kinds: Record<typeof what, [Tone, string]> = {
+    written: ['accent', t('Written')],
+    sent: ['accent', t('Sent')],
+    prepared: ['warn', t('Prepared as a half message')],
+    committed: ['good', t('Committed')],
+    'rolled back': ['bad', t('Rolled back')],
+    recalled: ['bad', t('Recalled')],
+    waits: ['neutral', t('Waiting')],
+    stored: ['good', t('Stored')],
+    retried: ['warn', t('Retried')],
+    'dead letter': ['bad', t('Dead letter')],
+    consumed: ['good', t('Consumed')],
+  }
+  const [tone, label] = kinds[what]
+  return (
+    <li class={failed ? 'bad' : tone}>
+      <div class="row">
+        <strong>{label}</strong>
+        {group && (what === 'sent' || what === 'prepared' ? group : <GroupLink group={group} />)}
+        {failed && <Badge tone="bad">{t('Failed')}</Badge>}
+      </div>
+      <small>{[dateTime(time), place, client, tookMs && duration(tookMs)].filter(Boolean).join(' · ')}</small>
+    </li>
+  )
+}
+
+function ReaderState({ state, behind = 0 }: Schema['Reader']) {
+  switch (state) {
+    case 'past':
+      return <Badge tone="good">{t('Committed past it')}</Badge>
+    case 'before':
+      return <Badge>{t('Not reached ({n} behind)', { n: number(behind) })}</Badge>
+    case 'retries':
+      return <Badge tone="warn">{t('Retrying')}</Badge>
+    case 'dead letter':
+      return <Badge tone="bad">{t('Dead letter')}</Badge>
+  }
+}

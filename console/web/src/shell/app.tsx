@@ -1,0 +1,79 @@
+import type { ComponentChildren } from 'preact'
+import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks'
+import { api, call, session, type Schema } from '../api/client'
+import { useQuery } from '../api/hooks'
+import { t } from '../i18n'
+import { language } from '../preferences'
+import { route } from '../router'
+import { useStore } from '../store'
+import { closeDialog, DialogOutlet } from '../ui/dialog'
+import { Page } from '../ui/layout'
+import { Failure, Loaded, NoSuchPage } from '../ui/status'
+import { ToastOutlet } from '../ui/toast'
+import { Login } from './login'
+import { sections } from './sections'
+import { Brand, Preferences, Sidebar } from './sidebar'
+
+/** App renders everything again when the route, the language or the session changes, so pages read those without hooks. */
+export function App() {
+  useStore(language)
+  useStore(route)
+  const current = useStore(session)
+  if (current && (current.loggedIn || !current.loginRequired)) return <Shell key={current.principal} current={current} />
+  return (
+    <main class="login">
+      <div class="card stack padded">
+        <h1>
+          <Brand />
+        </h1>
+        {current ? <Login /> : <Connecting />}
+      </div>
+      <Preferences />
+    </main>
+  )
+}
+
+function Connecting() {
+  const query = useQuery(async (signal) => session.set(await call(api.GET('/session', { signal }))))
+  return <Loaded query={query}>{() => null}</Loaded>
+}
+
+function Shell({ current }: { current: Schema['Session'] }) {
+  const [name = 'overview', ...path] = route.value.path
+  const main = useRef<HTMLElement>(null)
+  const focusPage = () => main.current?.focus({ preventScroll: true })
+  useLayoutEffect(() => {
+    scrollTo(0, 0)
+    focusPage()
+  }, [name, path[0]])
+  useLayoutEffect(() => closeDialog, []) // the next user must not find this one's dialog
+
+  const section = sections().find((each) => each.name === name)
+  return (
+    <>
+      <div class="shell">
+        <button class="skip visually-hidden" onClick={focusPage}>
+          {t('Skip to content')}
+        </button>
+        <Sidebar active={name} current={current} />
+        <main ref={main} tabIndex={-1} class="stack">
+          <ErrorBoundary key={`${name}/${path[0]}`}>
+            {section?.page(path) ?? (
+              <Page title={t('Unknown page')}>
+                <NoSuchPage />
+              </Page>
+            )}
+          </ErrorBoundary>
+        </main>
+      </div>
+      <DialogOutlet />
+      <ToastOutlet />
+    </>
+  )
+}
+
+/** A bug in one page leaves the others usable. */
+function ErrorBoundary({ children }: { children: ComponentChildren }) {
+  const error = useErrorBoundary((cause) => reportError(cause))[0] as Error | undefined
+  return error ? <Failure error={error} /> : <>{children}</>
+}

@@ -1,0 +1,51 @@
+import type { VNode } from 'preact'
+import { t } from '../i18n'
+import { ClientsPage } from '../pages/clients'
+import { ClusterPage } from '../pages/cluster'
+import { DeadLettersPage, DeadLetterGroupsPage } from '../pages/dead-letters'
+import { DelayedPage } from '../pages/delayed'
+import { GroupPage } from '../pages/groups/group'
+import { GroupsPage } from '../pages/groups/list'
+import { OverviewPage } from '../pages/overview'
+import { SecurityPage } from '../pages/security/security'
+import { SettingsPage } from '../pages/settings'
+import { TopicsPage } from '../pages/topics/list'
+import { TopicPage } from '../pages/topics/topic'
+import { TracePage } from '../pages/trace'
+import { TransactionsPage } from '../pages/transactions'
+import type { IconName } from '../ui/icon'
+
+interface Section {
+  /** The first segment of the path, and the icon. */
+  name: IconName
+  label: string
+  /** page gets the other segments. */
+  page: (path: string[]) => VNode
+}
+
+/** The one table of pages. Routes, the sidebar and the palette follow from it. */
+export const sections = (): Section[] => [
+  { name: 'overview', label: t('Overview'), page: () => <OverviewPage /> },
+  {
+    name: 'topics',
+    label: t('Topics'),
+    page: ([topic, ...path]) => (topic ? <TopicPage key={topic} topic={topic} path={path} /> : <TopicsPage />),
+  },
+  {
+    name: 'groups',
+    label: t('Groups'),
+    page: ([group, tab]) => (group ? <GroupPage key={group} group={group} tab={tab} /> : <GroupsPage />),
+  },
+  { name: 'delayed', label: t('Delayed'), page: () => <DelayedPage /> },
+  {
+    name: 'dlq',
+    label: t('Dead letters'),
+    page: ([group]) => (group ? <DeadLettersPage key={group} group={group} /> : <DeadLetterGroupsPage />),
+  },
+  { name: 'transactions', label: t('Transactions'), page: () => <TransactionsPage /> },
+  { name: 'trace', label: t('Trace'), page: () => <TracePage /> },
+  { name: 'clients', label: t('Clients'), page: () => <ClientsPage /> },
+  { name: 'cluster', label: t('Cluster'), page: () => <ClusterPage /> },
+  { name: 'security', label: t('Security'), page: ([tab]) => <SecurityPage tab={tab} /> },
+  { name: 'settings', label: t('Settings'), page: () => <SettingsPage /> },
+]

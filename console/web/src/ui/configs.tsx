@@ -1,0 +1,130 @@
+// The settings of a node, a topic or a group.
+import { useState } from 'preact/hooks'
+import type { Schema } from '../api/client'
+import type { Query } from '../api/hooks'
+import { t } from '../i18n'
+import { param } from '../router'
+import { Action, ActionButton } from './action'
+import { DialogButton } from './dialog'
+import { Input } from './form'
+import { Card } from './layout'
+import { CheckboxFilter, NoMatch, SearchFilter } from './list'
+import { Loaded } from './status'
+import { Table } from './table'
+import { Badge, Stacked } from './values'
+
+type Config = Schema['Config']
+
+export interface ConfigChange {
+  set?: Record<string, string>
+  unset?: string[]
+}
+
+interface Target {
+  command: (change: ConfigChange) => string
+  apply: (change: ConfigChange) => Promise<unknown>
+  /** The source of the values that apply sets. Only those can be reset. */
+  source: string
+}
+
+function sourceName(source: string) {
+  const names: Record<string, string> = {
+    default: t('Default'),
+    topic: t('Topic'),
+    group: t('Group'),
+    node: t('Node start'),
+    'node, while it runs': t('This node'),
+    'all nodes': t('All nodes'),
+  }
+  return names[source] ?? source
+}
+
+export function Configs({ query, ...target }: Target & { query: Query<Config[]> }) {
+  const matches = (config: Config) =>
+    config.name.toLowerCase().includes(param('search').toLowerCase()) && (!param('changed') || config.source !== 'default')
+  return (
+    <Card>
+      <header class="row">
+        <SearchFilter />
+        <CheckboxFilter name="changed" label={t('Hide defaults')} />
+      </header>
+      <Loaded query={query}>
+        {(configs) => (
+          <Table
+            rows={configs.filter(matches)}
+            size={25}
+            rowKey={(config) => config.name}
+            empty={<NoMatch />}
+            columns={[
+              {
+                label: t('Name'),
+                kind: 'name',
+                cell: (config) => (
+                  <Stacked
+                    note={
+                      <span class="prose" lang="en">
+                        {config.documentation}
+                      </span>
+                    }
+                  >
+                    {config.name}
+                  </Stacked>
+                ),
+              },
+              {
+                label: t('Value'),
+                kind: 'name',
+                cell: ({ value }) => (value === null ? <Badge>{t('Hidden')}</Badge> : value && <code>{value}</code>),
+              },
+              {
+                label: t('Source'),
+                cell: ({ source }) => <Badge tone={source === 'default' ? 'neutral' : 'accent'}>{sourceName(source)}</Badge>,
+              },
+            ]}
+            actions={(config) => (config.readOnly ? <small>{t('Read-only')}</small> : <ConfigActions config={config} {...target} />)}
+          />
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+function ConfigActions({ config, ...target }: Target & { config: Config }) {
+  const reset = { unset: [config.name] }
+  return (
+    <>
+      {config.source === target.source && (
+        <ActionButton
+          label={t('Reset')}
+          title={config.name}
+          hint={t('The value that was set here is removed, and the inherited one applies again.')}
+          command={target.command(reset)}
+          run={() => target.apply(reset)}
+        />
+      )}
+      <DialogButton label={t('Edit')}>
+        <EditConfig config={config} {...target} />
+      </DialogButton>
+    </>
+  )
+}
+
+function EditConfig({ config, command, apply }: Target & { config: Config }) {
+  const [value, setValue] = useState(config.value ?? '')
+  const change = { set: { [config.name]: value } }
+  return (
+    <Action title={config.name} label={t('Save')} command={command(change)} run={() => apply(change)}>
+      {config.documentation && (
+        <p class="muted" lang="en">
+          {config.documentation}
+        </p>
+      )}
+      <Input
+        label={t('Value')}
+        hint={config.default ? t('The default is {value}.', { value: config.default }) : undefined}
+        value={value}
+        onChange={setValue}
+      />
+    </Action>
+  )
+}

@@ -1,0 +1,22 @@
+import { useRef, useState } from 'preact/hooks'
+import { t } from '../i18n'
+import { IconButton } from './icon'
+
+/** Copyable shows a command line, or other text that people take elsewhere. */
+export function Copyable({ text }: { text: string }) {
+  const code = useRef<HTMLElement>(null)
+  const [copied, setCopied] = useState('')
+  function copy() {
+    // navigator.clipboard does not exist on plain HTTP, which many clusters use.
+    getSelection()?.selectAllChildren(code.current!)
+    if (document.execCommand('copy')) setCopied(text)
+  }
+  return (
+    <div class="copyable">
+      <code ref={code} tabIndex={0}>
+        {text}
+      </code>
+      <IconButton icon={copied === text ? 'check' : 'copy'} label={copied === text ? t('Copied') : t('Copy')} onClick={copy} />
+    </div>
+  )
+}

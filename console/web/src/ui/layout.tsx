@@ -1,0 +1,88 @@
+import type { ComponentChildren as Children } from 'preact'
+import { useEffect } from 'preact/hooks'
+import { t } from '../i18n'
+import { href } from '../router'
+
+interface PageProps {
+  title: string
+  /** The link to the list that this page belongs to. */
+  parent?: Children
+  actions?: Children
+  children: Children
+}
+
+export function Page({ title, parent, actions, children }: PageProps) {
+  useEffect(() => void (document.title = `${title} · duolog`), [title])
+  return (
+    <>
+      <header class="spread">
+        <div>
+          {parent}
+          <h1>{title}</h1>
+        </div>
+        <div class="row">{actions}</div>
+      </header>
+      {children}
+    </>
+  )
+}
+
+export function Card({ title, actions, children }: { title?: string; actions?: Children; children: Children }) {
+  return (
+    <section class="card" aria-label={title}>
+      {title && (
+        <header class="spread">
+          <h2>{title}</h2>
+          <div class="row">{actions}</div>
+        </header>
+      )}
+      {children}
+    </section>
+  )
+}
+
+export function Tabs({ base, current, tabs }: { base: string[]; current: string; tabs: Record<string, string> }) {
+  return (
+    <nav class="tabs" aria-label={t('Sections')}>
+      {Object.entries(tabs).map(([name, label]) => (
+        <a key={name} href={href([...base, name])} aria-current={name === current && 'page'}>
+          {label}
+        </a>
+      ))}
+    </nav>
+  )
+}
+
+/** A Stat is one large figure. Several stand in an element of the class "stats". */
+export function Stat({ label, to, children }: { label: string; to?: string; children: Children }) {
+  const content = (
+    <>
+      <small>{label}</small>
+      <strong>{children}</strong>
+    </>
+  )
+  return to ? (
+    <a class="stat" href={to}>
+      {content}
+    </a>
+  ) : (
+    <div class="stat">{content}</div>
+  )
+}
+
+/** Details lists names and values, without those that are undefined. */
+export function Details({ entries }: { entries: [string, Children][] }) {
+  return (
+    <dl class="details">
+      {entries.map(
+        ([name, value]) =>
+          value !== undefined && (
+            <div key={name}>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ),
+      )}
+    </dl>
+  )
+}

@@ -1,0 +1,78 @@
+import type { ComponentChildren } from 'preact'
+import { ApiError } from '../api/client'
+import type { Query } from '../api/hooks'
+import { t } from '../i18n'
+import { Copyable } from './copyable'
+import { Icon } from './icon'
+
+export function Notice({ tone, children }: { tone: 'good' | 'warn' | 'bad'; children: ComponentChildren }) {
+  return (
+    <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>
+      <Icon name={tone === 'good' ? 'check' : 'alert'} />
+      <div>{children}</div>
+    </div>
+  )
+}
+
+function headline(error: Error) {
+  switch (error instanceof ApiError && error.code) {
+    case 'unreachable':
+      return t('The node does not answer.')
+    case 'unavailable':
+      return t('The cluster cannot answer right now.')
+    case 'login_failed':
+      return t('The login failed.')
+    case 'forbidden':
+      return t('You lack the permission for this.')
+    case 'api_closed':
+    case 'unknown_host':
+      return t('The console is closed at this address.')
+    case 'not_found':
+      return t('Not found.')
+    case 'invalid':
+      return t('The input is not valid.')
+    default:
+      return t('The request failed.')
+  }
+}
+
+export function Failure({ error }: { error?: Error }) {
+  return (
+    error && (
+      <Notice tone="bad">
+        <strong>{headline(error)}</strong> {error.message}
+      </Notice>
+    )
+  )
+}
+
+/** Loaded renders the answer of a query. When a refresh fails, the last answer stays below the error. */
+export function Loaded<T>({ query, children }: { query: Query<T>; children: (data: T) => ComponentChildren }) {
+  return (
+    <div class="loaded" aria-busy={query.loading}>
+      <Failure error={query.error} />
+      {query.data !== undefined ? children(query.data) : !query.error && <p class="empty muted">{t('Loading…')}</p>}
+    </div>
+  )
+}
+
+export function Empty({ title, hint, command }: { title: string; hint?: string; command?: string }) {
+  return (
+    <div class="empty">
+      <Icon name="empty" />
+      <strong>{title}</strong>
+      {hint && <p class="muted">{hint}</p>}
+      {command && <Copyable text={command} />}
+    </div>
+  )
+}
+
+export const NoSuchPage = () => <Empty title={t('There is no page at this address')} />
+
+export function SilentNodes({ nodes }: { nodes: number[] }) {
+  return (
+    nodes.length > 0 && (
+      <Notice tone="warn">{t('Figures are incomplete. These nodes did not answer: {nodes}.', { nodes: nodes.join(', ') })}</Notice>
+    )
+  )
+}

@@ -1,0 +1,39 @@
+import type { ComponentChildren } from 'preact'
+import { dateTime, none } from '../format'
+import { href } from '../router'
+
+export type Tone = 'kafka' | 'rocketmq' | 'accent' | 'neutral' | 'good' | 'warn' | 'bad'
+
+export function Badge({ tone = 'neutral', children }: { tone?: Tone; children: ComponentChildren }) {
+  return <span class={`badge ${tone}`}>{children}</span>
+}
+
+export const protocolNames = { kafka: 'Kafka', rocketmq: 'RocketMQ', grpc: 'RocketMQ gRPC' }
+
+export function Protocol({ name }: { name: keyof typeof protocolNames }) {
+  return <Badge tone={name === 'kafka' ? 'kafka' : 'rocketmq'}>{protocolNames[name]}</Badge>
+}
+
+export function Time({ at }: { at: string | number }) {
+  const text = dateTime(at)
+  return <time title={text}>{text.slice(0, 19)}</time>
+}
+
+/** Stacked is a cell with a second, smaller line. */
+export function Stacked({ note, children }: { note: ComponentChildren; children: ComponentChildren }) {
+  return (
+    <>
+      <div>{children}</div>
+      {note && <small>{note}</small>}
+    </>
+  )
+}
+
+export const TopicLink = ({ topic }: { topic: string }) => <a href={href(['topics', topic])}>{topic}</a>
+
+export const GroupLink = ({ group }: { group: string }) => <a href={href(['groups', group])}>{group}</a>
+
+/** TraceLink shows the key of a message that waits, and leads to its story. */
+export function TraceLink({ keys, uniqKey, topic }: { keys: string; uniqKey: string; topic: string }) {
+  return keys || uniqKey ? <a href={href(['trace'], { key: uniqKey || keys, topic })}>{keys || uniqKey}</a> : none
+}
