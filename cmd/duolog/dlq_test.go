@@ -21,7 +21,7 @@ func giveUp(t *testing.T, address, group string, m *rocketclient.Message) {
 	defer func() { _ = c.Close() }() // every answer has arrived
 	_, at, err := remoting.ParseOffsetMessageID(m.OffsetID)
 	must.OK(t, err)
-	r := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", group).IntField("offset", at).Field("admin.OriginTopic", m.Topic).
+	r := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", group).IntField("offset", at).Field("originTopic", m.Topic).
 		Field("originMsgId", m.OffsetID).Field("delayLevel", "-1")
 	if _, err := c.Ask(t.Context(), r); err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func TestTrace(t *testing.T) {
 	failed := get("k2")
 	_, at, err := remoting.ParseOffsetMessageID(failed.OffsetID)
 	must.OK(t, err)
-	again := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", "billing").IntField("offset", at).Field("admin.OriginTopic", "orders").
+	again := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", "billing").IntField("offset", at).Field("originTopic", "orders").
 		Field("originMsgId", "U2").Field("delayLevel", "18")
 	if answer := askRocketMQ(t, rocketMQ, again); answer.Code != 0 {
 		t.Fatalf("%+v", answer)
