@@ -25,9 +25,12 @@ func (a *API) Admit(r *http.Request) (Caller, error) {
 		return Caller{}, fmt.Errorf("%w: it is starting or stopping", ErrNotReady)
 	case o.APIAccess == accessOff:
 		return Caller{}, fmt.Errorf("%w: http.api.access is off", ErrAPIClosed)
-	case o.APIAccess == accessLocal && !isLocal(r):
-		return Caller{}, fmt.Errorf("%w to other machines, and to the host of a container: "+
-			"duolog config set http.api.access=login lets users in, and http.api.access=open everybody who reaches this port", ErrAPIClosed)
+	case !o.apiReaches(r):
+		advice := "duolog config set http.api.access=login lets users in"
+		if !o.Permissions.On && len(o.logins()) == 0 && !o.Signatures.Required {
+			advice += ", and http.api.access=open everybody who reaches this port"
+		}
+		return Caller{}, fmt.Errorf("%w to other machines, and to the host of a container: %s", ErrAPIClosed, advice)
 	case r.TLS == nil && !o.knowsHost(r.Host): // with TLS the browser checks the name
 		return Caller{}, fmt.Errorf("%w, %.100q: add it to http.api.hosts, or use the IP address", ErrUnknownHost, r.Host)
 	case !a.b.serves():
@@ -36,10 +39,22 @@ func (a *API) Admit(r *http.Request) (Caller, error) {
 	return a.b.identify(r)
 }
 
+// apiReaches says whether the API is for where a request comes from.
+func (o *Options) apiReaches(r *http.Request) bool {
+	return o.APIAccess != accessOff && (o.APIAccess != accessLocal || isLocal(r))
+}
+
 // LoginRequired says whether anonymous callers are kept out.
-func (a *API) LoginRequired() bool {
+func (a *API) LoginRequired(r *http.Request) bool {
 	o := a.b.now()
-	return o.APIAccess == accessLogin || o.APIAccess == accessLocal && !slices.ContainsFunc(o.Listeners, o.takesAnonymous)
+	return o.APIAccess != accessOpen && (o.APIAccess != accessLocal || o.loginRequired(listenerOf(r).Listener))
+}
+
+// loginRequired is false if another listener serves anonymous clients and is bound as widely: a proxy on this machine may make others look local.
+func (o *Options) loginRequired(at Listener) bool {
+	return !slices.ContainsFunc(o.Listeners, func(l Listener) bool {
+		return o.takesAnonymous(l) && (isThisMachine(at.Host) || !isThisMachine(l.Host))
+	})
 }
 
 // isLocal says whether a request comes from this machine. A proxy on it, such as a sidecar, passes on those of others.

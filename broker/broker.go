@@ -42,6 +42,7 @@ type Broker struct {
 	tokens     sync.Map               // Tokens → *tokens.Checker
 
 	failedLogins loglimit.Limit // by HTTP
+	hashing      sync.Mutex     // held while such a password is checked, so that guessing takes one processor at most
 
 	lock      io.Closer
 	listeners []*boundListener

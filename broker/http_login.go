@@ -49,10 +49,10 @@ func anonymous(r *http.Request) Caller {
 	return Caller{wire.Anonymous, parse(r.RemoteAddr), parse(fmt.Sprint(r.Context().Value(http.LocalAddrContextKey)))}
 }
 
-// identify goes by the Authorization header, else by the client's certificate.
+// identify goes by the Authorization header, else by the client's certificate. Whom the API does not serve can't try passwords at /metrics either.
 func (b *Broker) identify(r *http.Request) (c Caller, err error) {
 	c = anonymous(r)
-	if header := r.Header.Get("Authorization"); header != "" {
+	if header := r.Header.Get("Authorization"); header != "" && b.now().apiReaches(r) {
 		user, password, _ := r.BasicAuth()
 		scheme, token, _ := strings.Cut(header, " ")
 		if !strings.EqualFold(scheme, "Bearer") {
@@ -111,6 +111,8 @@ func (b *Broker) checkPassword(o *Options, user, password string) error {
 	if !o.takesPasswords() {
 		return errors.New("all other listeners ask for a certificate or a token; http.api.access=login takes passwords all the same")
 	}
+	b.hashing.Lock()
+	defer b.hashing.Unlock()
 	_, err := sasl.Begin(sasl.Plain, b.credential).Next([]byte("\x00" + user + "\x00" + password))
 	return err
 }
@@ -118,7 +120,8 @@ func (b *Broker) checkPassword(o *Options, user, password string) error {
 // takesPasswords is false where a password would be a weaker way in than any other listener has, unless the operator has opened the API.
 func (o *Options) takesPasswords() bool {
 	return o.APIAccess == accessLogin || o.APIAccess == accessOpen || slices.ContainsFunc(o.Listeners, func(l Listener) bool {
-		return o.takesAnonymous(l) || l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer || l.forRocketMQ() && o.Signatures.Required
+		byPassword := l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer && (!l.TLS || o.tlsOf(l).ClientAuth != ownCertificate)
+		return o.takesAnonymous(l) || byPassword || l.forRocketMQ() && o.Signatures.Required
 	})
 }
 

@@ -100,6 +100,9 @@ func (s *settings) settle(ctx context.Context) error {
 	}
 	next.configs = s.b.describeSettings(next)
 	s.now.Store(next)
+	if next.APIAccess == accessOpen && was.APIAccess != accessOpen {
+		s.b.log.Warn("whoever reaches the HTTP port may now do all that User:ANONYMOUS may", "http.api.access", accessOpen)
+	}
 	return errors.Join(s.spread(next), s.announce(ctx, was))
 }
 

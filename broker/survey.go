@@ -21,6 +21,7 @@ import (
 
 // question is what a node is asked. One field is set.
 type question struct {
+	Key                            string         `json:",omitempty"`
 	Nodes, Topics, Groups, Clients bool           `json:",omitempty"`
 	Due                            DueQuery       `json:",omitzero"`
 	Disconnect                     netip.AddrPort `json:",omitzero"`
@@ -138,6 +139,8 @@ func (a *API) find(ctx context.Context, q question) (f *findings, err error) {
 	case !a.b.serves():
 	case q.Topics:
 		f.Topics = a.topicFigures()
+	case q.Key != "":
+		f.Topics, err = a.topicsWith(ctx, q.Key)
 	case q.Groups:
 		f.Groups = a.groupFigures()
 	case q.Clients:

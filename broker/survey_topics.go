@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"context"
+	"slices"
 	"strings"
 
 	"github.com/duolog/duolog/kraft/image"
@@ -39,6 +41,11 @@ func (a *API) SeesTopic(c Caller, img *image.Image, name string) bool {
 	return a.sees(c, img, image.TopicResource, name)
 }
 
+// SeesConfigs is the same for the configs of a topic.
+func (a *API) SeesConfigs(c Caller, img *image.Image, topic string) bool {
+	return a.b.authorizer.Sees(img, c.client(), image.DescribeConfigs, image.TopicResource, topic)
+}
+
 func (a *API) topicFigures() (all []TopicFigures) {
 	led, delayed := a.led(), map[message.TopicID]int64{}
 	for _, store := range led {
@@ -74,4 +81,35 @@ func (t *TopicFigures) add(store *rocketcore.Store, q message.Queue) {
 			t.Last = max(t.Last, at)
 		}
 	}
+}
+
+// WithKey keeps those of some topics that may have a message with a key: all, if a node does not answer. The result is not for the caller's
+// eyes. It says where to search, which needs permissions.
+func (a *API) WithKey(ctx context.Context, topics []string, key string) []string {
+	found, has := a.survey(ctx, question{Key: key}), map[string]bool{}
+	if len(found.silent) > 0 {
+		return topics
+	}
+	for _, t := range found.Topics {
+		has[t.Name] = true
+	}
+	img := a.Image()
+	return slices.DeleteFunc(topics, func(name string) bool {
+		t, ok := img.Resolve(name)
+		return !ok || !has[t.Name]
+	})
+}
+
+func (a *API) topicsWith(ctx context.Context, key string) (all []TopicFigures, err error) {
+	for shard, store := range a.led() {
+		for t := range a.Image().Topics() {
+			if len(t.OnShard(shard)) == 0 || ctx.Err() != nil {
+				continue
+			}
+			if found, err := store.FindByKey(ctx, message.TopicID(t.ID), key, rocketcore.FindOptions{Max: 1}); err != nil || len(found) > 0 {
+				all = append(all, TopicFigures{Name: t.Name})
+			}
+		}
+	}
+	return all, ctx.Err()
 }

@@ -214,7 +214,8 @@ func trace(c *call, r *client.Client, in traceQuery) ([]admin.Story, error) {
 	if err := c.reserve(); err != nil {
 		return nil, err
 	}
-	found, err := r.Stories(c.ctx, in.Key, client.StoryOptions{Topic: c.rocketName(in.Topic), Max: in.Limit})
+	narrow := func(topics []string, key string) []string { return c.node.WithKey(c.ctx, topics, key) }
+	found, err := r.Stories(c.ctx, in.Key, client.StoryOptions{Topic: c.rocketName(in.Topic), Max: in.Limit, Narrow: narrow})
 	if errors.Is(err, client.ErrNoStory) {
 		err = nil
 	}

@@ -1131,7 +1131,7 @@ components:
         rate: {type: number, description: Messages written a second}
         retentionMs: {type: integer, format: int64, description: Negative means for ever}
         compacted: {type: boolean}
-        messageType: {type: string}
+        messageType: {type: string, description: Empty without DescribeConfigs on the topic. Then retentionMs and compacted are unknown}
     Topic:
       type: object
       required: [name, id, internal, partitions]
@@ -1303,6 +1303,16 @@ components:
         partition: {type: integer}
         out: {type: integer, description: Delivered and not acknowledged}
         waiting: {type: integer}
+        first: {type: integer, format: int64}
+        since: {type: integer, format: int64}
+        times: {type: integer}
+        holders: {type: array, items: {$ref: "#/components/schemas/Holder"}}
+    Holder:
+      type: object
+      required: [member, out, first, since, times]
+      properties:
+        member: {type: string}
+        out: {type: integer}
         first: {type: integer, format: int64}
         since: {type: integer, format: int64}
         times: {type: integer}

@@ -72,7 +72,9 @@ func parse(text string, field reflect.Value, most string) (err error) {
 	}
 	switch to := field.Addr().Interface().(type) {
 	case *string:
-		*to = text
+		if *to = text; !utf8.ValidString(text) {
+			return errors.New("text in UTF-8")
+		}
 	case *bool:
 		if *to, err = strconv.ParseBool(text); err != nil {
 			return errors.New("true or false")

@@ -96,19 +96,22 @@ func (c *call) serve(route route) (out any, err error) {
 	if c.origins.Check(c.r) != nil {
 		return nil, fail(http.StatusForbidden, "cross_site", "a page of another site may change nothing here")
 	}
-	select {
-	case c.active <- struct{}{}:
-		defer func() { <-c.active }()
-	default:
-		return nil, fmt.Errorf("%w: the node serves %d requests at a time", admin.ErrUnavailable, maxRequests)
-	}
 	if c.caller, err = c.node.Admit(c.r); err != nil {
 		return nil, err
 	}
 	if c.resumeSession(); c.mustLogIn() && !route.public {
 		return nil, fail(http.StatusUnauthorized, "login_required", "log in with a user's name and password, a token or a certificate")
 	}
-	if out, err = route.serve(c); err == nil && route.method != http.MethodGet && !route.public && !route.frequent {
+	if route.public { // who has not logged in takes no place of those who have
+		return route.serve(c)
+	}
+	select {
+	case c.active <- struct{}{}:
+		defer func() { <-c.active }()
+	default:
+		return nil, fmt.Errorf("%w: the node serves %d requests at a time", admin.ErrUnavailable, maxRequests)
+	}
+	if out, err = route.serve(c); err == nil && route.method != http.MethodGet && !route.frequent {
 		c.node.Changed()
 	}
 	return out, err

@@ -63,7 +63,7 @@ func (c *call) resumeSession() {
 }
 
 func (c *call) mustLogIn() bool {
-	return c.caller.Principal == wire.Anonymous && c.node.LoginRequired()
+	return c.caller.Principal == wire.Anonymous && c.node.LoginRequired(c.r)
 }
 
 type session struct {

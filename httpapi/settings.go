@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/kraft/image"
 )
 
 // changes are those of the configs of a node, a topic or a group.
@@ -21,7 +23,7 @@ type settingsQuery struct {
 
 func getSettings(c *call, k *admin.Client, in settingsQuery) ([]admin.Config, error) {
 	id := valueOr(in.Node, c.node.NodeID())
-	if err := c.checkNode(id); err != nil {
+	if err := c.checkServes(id); err != nil {
 		return nil, err
 	}
 	all, err := k.AtNode(id).NodeConfigs(c.ctx)
@@ -42,8 +44,16 @@ func changeSettings(c *call, k *admin.Client, in settingsChange) (none, error) {
 		return none{}, invalid("give node or allNodes, not both")
 	}
 	id := valueOr(in.Node, c.node.NodeID())
-	if err := c.checkNode(id); err != nil {
+	if err := c.checkServes(id); err != nil {
 		return none{}, err
 	}
 	return none{}, k.AtNode(id).AlterNode(c.ctx, in.AllNodes, in.Body.list()...)
+}
+
+// checkServes refuses a node that can't be asked for its settings.
+func (c *call) checkServes(id int32) error {
+	if n, ok := c.node.Image().Node(image.NodeID(id)); ok && (n.Fenced || n.Role == image.ControllerRole) {
+		return fmt.Errorf("%w: node %d is down, or only a controller", admin.ErrUnavailable, id)
+	}
+	return c.checkNode(id)
 }

@@ -42,6 +42,9 @@ func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
 	})
 	for i := range p.Items {
 		row := &p.Items[i]
+		if !c.node.SeesConfigs(c.caller, img, row.Name) {
+			continue
+		}
 		t, _ := img.Topic(row.Name)
 		s := t.Settings(c.node.TopicDefaults())
 		if row.RetentionMs, row.Compacted, row.MessageType = s.RetentionMs, s.Compact, s.MessageType; s.KeepAll {

@@ -101,12 +101,15 @@ func TestANodeSaysWhatItBound(t *testing.T) {
 		t.Errorf("the ready line names %v", n.addresses)
 	}
 	table := n.stdout.String()
+	if first := "console http://" + n.addresses["HTTP"] + "/\n"; !strings.HasPrefix(table, first) {
+		t.Errorf("the output does not begin with %q:\n%s", first, table)
+	}
 	for _, part := range []string{"LISTENER", "broker.example:19092", n.addresses["ROCKETMQ"], "RocketMQ (routes)", "-K: -X partitioner=murmur2_random\n"} {
 		if !strings.Contains(table, part) {
 			t.Errorf("the table lacks %q:\n%s", part, table)
 		}
 	}
-	for path, want := range map[string]string{"/healthz": "ok", "/readyz": "ready", "/metrics": `duolog_log_leader{log="metadata"} 1`} {
+	for path, want := range map[string]string{"/": "<html", "/api/v1/topics": `"total":0`, "/healthz": "ok", "/readyz": "ready", "/metrics": `duolog_log_leader{log="metadata"} 1`} {
 		if got := get(t, "http://"+n.addresses["HTTP"]+path); !strings.Contains(got, want) {
 			t.Errorf("%s answers %q", path, got)
 		}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
@@ -72,6 +74,8 @@ type StoryOptions struct {
 	Topic      string // "": in all topics
 	TraceTopic string // where clients write their traces; "": RMQ_SYS_TRACE_TOPIC
 	Max        int    // stories; 0: 10
+	// Narrow, if not nil, leaves out topics that are known not to have a key. Each other topic costs requests.
+	Narrow func(topics []string, key string) []string
 }
 
 const (
@@ -82,6 +86,8 @@ const (
 	storyWaiting = 10_000
 	// storyTopics is how many topics are searched at a time.
 	storyTopics = 8
+	// storyGroups is how many groups are asked about at a time.
+	storyGroups = 32
 	// storyCopies bounds the retries, and the dead letters, that are read of each group.
 	storyCopies = 64
 )
@@ -89,7 +95,7 @@ const (
 // Stories tells what became of the messages that have a key: one of their KEYS, their unique id, the key of a Kafka record, or an offset message
 // id. The latest come first.
 func (c *Client) Stories(ctx context.Context, key string, o StoryOptions) ([]Story, error) {
-	t := &teller{client: c, key: key, options: o}
+	t := &teller{client: c, key: key, options: o, routes: map[string][]Queue{}}
 	t.options.Max = cmp.Or(o.Max, 10)
 	t.options.TraceTopic = cmp.Or(o.TraceTopic, systemTraceTopic)
 	found, err := t.messages(ctx)
@@ -117,6 +123,9 @@ type teller struct {
 	options StoryOptions
 	failed  []string  // the topics of retries and of dead letters
 	waiting []waiting // the messages that wait and have the key
+
+	mu     sync.Mutex // guards routes
+	routes map[string][]Queue
 }
 
 // messages finds those that have the key, the latest first: each once, in the topic to which it was sent.
@@ -131,7 +140,7 @@ func (t *teller) messages(ctx context.Context) ([]Message, error) {
 	if t.options.Topic != "" {
 		found, err = t.client.Find(ctx, t.options.Topic, q)
 	} else {
-		found, err = t.client.findIn(ctx, others, q)
+		found, err = t.findIn(ctx, others, q)
 	}
 	if err != nil {
 		return nil, err
@@ -163,7 +172,10 @@ func isCopyTopic(topic string) bool {
 }
 
 // findIn is Find in several topics. Those that are gone meanwhile, or can't be read, have nothing.
-func (c *Client) findIn(ctx context.Context, topics []string, q Query) ([]Message, error) {
+func (t *teller) findIn(ctx context.Context, topics []string, q Query) ([]Message, error) {
+	if t.options.Narrow != nil && len(topics) > storyTopics {
+		topics = t.options.Narrow(slices.Clone(topics), q.Key)
+	}
 	var (
 		mu     sync.Mutex // guards found and failed
 		found  []Message
@@ -174,7 +186,7 @@ func (c *Client) findIn(ctx context.Context, topics []string, q Query) ([]Messag
 	for range min(storyTopics, len(topics)) {
 		all.Go(func() {
 			for topic := range next {
-				some, err := c.Find(ctx, topic, q)
+				some, err := t.client.Find(ctx, topic, q)
 				if refused := new(Refused); errors.As(err, &refused) {
 					err = nil
 				}
@@ -220,12 +232,8 @@ func (t *teller) tell(ctx context.Context, m *Message) (Story, error) {
 		groups, ids = append(groups, groupOfCopy(&copies[i])), append(ids, copies[i].OffsetID)
 	}
 	slices.Sort(groups)
-	for _, group := range slices.Compact(groups) {
-		reader, err := t.reader(ctx, m, group, copies)
-		if err != nil {
-			return s, err
-		}
-		s.Groups = append(s.Groups, reader)
+	if s.Groups, err = t.readers(ctx, m, slices.Compact(groups), copies); err != nil {
+		return s, err
 	}
 	traces, err := t.traces(ctx, cmp.Or(m.ID, t.key))
 	if err != nil {
@@ -275,7 +283,7 @@ func (t *teller) copies(ctx context.Context, m *Message) ([]Message, error) {
 	if q.Key == "" {
 		return nil, nil // a Kafka record without a key; no search finds it
 	}
-	found, err := t.client.findIn(ctx, t.failed, q)
+	found, err := t.findIn(ctx, t.failed, q)
 	return slices.DeleteFunc(found, func(c Message) bool { return !isCopy(&c, m) }), err
 }
 
@@ -292,6 +300,35 @@ func samePlace(a, b string) bool {
 	_, one, err := remoting.ParseOffsetMessageID(a)
 	_, other, err2 := remoting.ParseOffsetMessageID(b)
 	return err == nil && err2 == nil && one == other
+}
+
+// readers asks about many groups at a time. Those that the user may not describe are left out.
+func (t *teller) readers(ctx context.Context, m *Message, groups []string, copies []Message) ([]Reader, error) {
+	all := make([]Reader, len(groups))
+	var asking errgroup.Group
+	asking.SetLimit(storyGroups)
+	for i, group := range groups {
+		asking.Go(func() error {
+			r, err := t.reader(ctx, m, group, copies)
+			if refused, ok := errors.AsType[*Refused](err); ok && refused.Code == remoting.NoPermission {
+				return nil
+			}
+			all[i] = r
+			return err
+		})
+	}
+	err := asking.Wait()
+	return slices.DeleteFunc(all, func(r Reader) bool { return r == Reader{} }), err
+}
+
+// queues asks for each route once.
+func (t *teller) queues(ctx context.Context, topic string) (_ []Queue, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.routes[topic] == nil {
+		t.routes[topic], err = t.client.Queues(ctx, topic)
+	}
+	return t.routes[topic], err
 }
 
 // reader says how far a group is with a message of which it has copies.
@@ -319,7 +356,7 @@ func (t *teller) reader(ctx context.Context, m *Message, group string, copies []
 	if at.Offset < 0 {
 		return r, nil
 	}
-	committed, err := t.client.committed(ctx, group, at)
+	committed, err := t.committed(ctx, group, at)
 	if err != nil {
 		return r, err
 	}
@@ -330,8 +367,8 @@ func (t *teller) reader(ctx context.Context, m *Message, group string, copies []
 }
 
 // committed is how far a group is in the queue of a message; 0 if it has never said so.
-func (c *Client) committed(ctx context.Context, group string, m *Message) (int64, error) {
-	queues, err := c.Queues(ctx, m.Topic)
+func (t *teller) committed(ctx context.Context, group string, m *Message) (int64, error) {
+	queues, err := t.queues(ctx, m.Topic)
 	if err != nil {
 		return 0, err
 	}
@@ -339,7 +376,7 @@ func (c *Client) committed(ctx context.Context, group string, m *Message) (int64
 		if q.Partition != m.Partition {
 			continue
 		}
-		answer, err := c.ask(ctx, q.address, q.request(remoting.QueryConsumerOffset).Field("consumerGroup", group).BoolField("setZeroIfNotFound", false),
+		answer, err := t.client.ask(ctx, q.address, q.request(remoting.QueryConsumerOffset).Field("consumerGroup", group).BoolField("setZeroIfNotFound", false),
 			remoting.QueryNotFound)
 		if err != nil || remoting.ResponseCode(answer.Code) == remoting.QueryNotFound {
 			return 0, err
