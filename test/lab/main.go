@@ -39,6 +39,7 @@ var commands = []struct {
 	{"cluster", "three nodes on 127.0.0.1, until Ctrl-C", runCluster},
 	{"peers", "Apache Kafka and Apache RocketMQ on 127.0.0.1, until Ctrl-C", runPeers},
 	{"rebalance", "how long a large group takes to share its partitions out anew", runRebalance},
+	{"console-scale", "how long the console's requests take on a large node, and what they cost a producer", runConsoleScale},
 	{"load", "real clients use a cluster, and what they saw is judged", runLoad},
 	{"judge", "judge what clients saw by their logs", runJudge},
 }
