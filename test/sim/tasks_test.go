@@ -25,11 +25,13 @@ func (p *Profile) lease(faults ...string) {
 // TestSimLeases runs leases through crashes, changes of leaders and clocks that jump.
 func TestSimLeases(t *testing.T) {
 	for seed := *first; seed < *first+*leaseSeeds; seed++ {
-		p := NewProfile(seed)
-		p.lease("kill", "power", "stop", "clock")
-		if r := simulate(t, seed, p); len(r.Violations) > 0 {
-			t.Errorf("seed %d: %s", seed, story(r))
-		}
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			p := NewProfile(seed)
+			p.lease("kill", "power", "stop", "clock")
+			if r := simulate(t, seed, p); len(r.Violations) > 0 {
+				t.Error(story(r))
+			}
+		})
 	}
 }
 
