@@ -1,4 +1,5 @@
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import org.apache.rocketmq.client.apis.ClientConfiguration;
@@ -10,7 +11,8 @@ import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 public class GrpcGroup {
     public static void main(String[] args) throws Exception {
         var provider = ClientServiceProvider.loadService();
-        var node = ClientConfiguration.newBuilder().setEndpoints(System.getenv().getOrDefault("GRPC", "127.0.0.1:8081")).build();
+        var node = ClientConfiguration.newBuilder().setEndpoints(System.getenv().getOrDefault("GRPC", "127.0.0.1:8081"))
+            .setRequestTimeout(Duration.ofSeconds(30)).build(); // the default of 3 s is short for a JVM that has just started
 
         var shop = provider.newProducerBuilder().setClientConfiguration(node).setTopics("example-java-grpc").build();
         for (String state : new String[] {"open", "paid", "sent"}) {

@@ -1,5 +1,7 @@
 import java.nio.charset.StandardCharsets;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
@@ -30,7 +32,8 @@ public class RocketPop {
 
         var sleeps = new AtomicBoolean(true);
         var awake = new CountDownLatch(1);
-        var delivered = new CountDownLatch(5);
+        var parcels = ConcurrentHashMap.<String>newKeySet();
+        var delivered = new Semaphore(0);
         var couriers = new DefaultMQPushConsumer[2];
         for (int i = 0; i < couriers.length; i++) {
             var courier = couriers[i] = new DefaultMQPushConsumer("example-java-couriers");
@@ -51,8 +54,11 @@ public class RocketPop {
                         return ConsumeConcurrentlyStatus.RECONSUME_LATER;
                     }
                 }
-                System.out.println("delivered " + new String(messages.get(0).getBody(), StandardCharsets.UTF_8));
-                delivered.countDown();
+                String parcel = new String(messages.get(0).getBody(), StandardCharsets.UTF_8);
+                if (parcels.add(parcel)) { // one that a courier keeps for more than a minute goes to the other, too
+                    System.out.println("delivered " + parcel);
+                    delivered.release();
+                }
                 return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
             });
             courier.start();
@@ -60,8 +66,9 @@ public class RocketPop {
         for (int i = 1; i < 6; i++) {
             depot.send(new Message("example-java-parcels", ("to house " + i).getBytes(StandardCharsets.UTF_8)));
         }
-        delivered.await();
+        delivered.acquire(5);
         awake.countDown();
+        delivered.acquire();
         Thread.sleep(2_000); // the client tells the broker once its function has returned
         for (var courier : couriers) {
             courier.shutdown();

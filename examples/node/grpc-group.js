@@ -3,7 +3,7 @@
 //	npm install rocketmq-client-nodejs && node examples/node/grpc-group.js
 const { Producer, SimpleConsumer } = require('rocketmq-client-nodejs')
 
-const node = { endpoints: process.env.GRPC ?? '127.0.0.1:8081', namespace: '' }
+const node = { endpoints: process.env.GRPC ?? '127.0.0.1:8081', namespace: '', requestTimeout: 30_000 }
 const topic = 'example-node-grpc'
 
 async function main() {
@@ -19,7 +19,7 @@ async function main() {
   })
   await billing.startup()
   for (let got = 0; got < 2;) {
-    for (const order of await billing.receive(16, 20_000)) { // it has them for 20 s; then others get them
+    for (const order of await billing.receive(16, 60_000)) { // it has them for a minute; then others get them
       console.log(`${order.keys[0]} is ${order.tag}`)
       await billing.ack(order)
       got++

@@ -6,7 +6,7 @@ import os
 
 from rocketmq import ClientConfiguration, Credentials, FilterExpression, Message, Producer, SimpleConsumer
 
-node = ClientConfiguration(os.environ.get("GRPC", "127.0.0.1:8081"), Credentials())
+node = ClientConfiguration(os.environ.get("GRPC", "127.0.0.1:8081"), Credentials(), request_timeout=30)
 topic = "example-python-grpc"
 
 shop = Producer(node, (topic,))
@@ -20,7 +20,7 @@ billing = SimpleConsumer(node, "example-python-accounts", {topic: FilterExpressi
 billing.startup()
 got = 0
 while got < 2:
-    for order in billing.receive(16, 20) or ():  # it has them for 20 s; then others get them
+    for order in billing.receive(16, 60) or ():  # it has them for a minute; then others get them
         print(*order.keys, "is", order.tag)
         billing.ack(order)
         got += 1

@@ -31,6 +31,9 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
+// grpcTimeout replaces the client's 3 s, after which it would send again.
+const grpcTimeout = 30 * time.Second
+
 // grpcNode runs a broker for RocketMQ's gRPC clients, which speak TLS to it.
 func grpcNode(t *testing.T, options ...broker.Options) (*embedded.Broker, *rmq.Config) {
 	t.Helper()
@@ -56,6 +59,7 @@ func grpcProducer(t *testing.T, to *rmq.Config, topic string, options ...rmq.Pro
 	t.Helper()
 	p, err := rmq.NewProducer(to, append(options, rmq.WithTopics(topic))...)
 	must.OK(t, err)
+	p.SetRequestTimeout(grpcTimeout)
 	must.OK(t, p.Start())
 	t.Cleanup(func() { _ = p.GracefulStop() })
 	return p
@@ -65,6 +69,7 @@ func grpcConsumer(t *testing.T, to *rmq.Config, topic string, filter *rmq.Filter
 	t.Helper()
 	c, err := rmq.NewSimpleConsumer(to, rmq.WithSimpleAwaitDuration(5*time.Second), rmq.WithSimpleSubscriptionExpressions(map[string]*rmq.FilterExpression{topic: filter}))
 	must.OK(t, err)
+	c.SetRequestTimeout(grpcTimeout)
 	must.OK(t, c.Start())
 	t.Cleanup(func() { _ = c.GracefulStop() })
 	return c
@@ -176,6 +181,7 @@ func TestGRPCPushConsumer(t *testing.T) {
 			return rmq.SUCCESS
 		}}))
 	must.OK(t, err)
+	c.SetRequestTimeout(grpcTimeout)
 	must.OK(t, c.Start())
 	t.Cleanup(func() { _ = c.GracefulStop() })
 	for _, body := range []string{"good", "bad"} {
@@ -242,6 +248,7 @@ func TestGRPCSignatures(t *testing.T) {
 		signing.Credentials = &credentials.SessionCredentials{AccessKey: "shop", AccessSecret: secret}
 		p, err := rmq.NewProducer(&signing, rmq.WithTopics("T"))
 		must.OK(t, err)
+		p.SetRequestTimeout(grpcTimeout)
 		err = p.Start()
 		if err == nil {
 			_, err = p.Send(t.Context(), &rmq.Message{Topic: "T", Body: []byte("x")})

@@ -6,7 +6,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -40,13 +38,8 @@ func main() {
 		}
 	}
 	// By default a new group gets what is written after its first member has come. This one is to begin with the first task.
-	for loading := true; loading; { // a node that has just started refuses until it has read its groups
-		begun, err := kadm.NewClient(producer).AlterShareGroupOffsets(ctx, name, begin)
-		err = cmp.Or(err, begun.Error())
-		if loading = errors.Is(err, kerr.CoordinatorLoadInProgress); !loading {
-			check(err)
-		}
-	}
+	begun, err := kadm.NewClient(producer).AlterShareGroupOffsets(ctx, name, begin)
+	check(cmp.Or(err, begun.Error()))
 
 	var done atomic.Int32
 	var members sync.WaitGroup

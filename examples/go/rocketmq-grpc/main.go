@@ -13,6 +13,7 @@ import (
 
 	rocketmq "github.com/apache/rocketmq-clients/golang/v5"
 	"github.com/apache/rocketmq-clients/golang/v5/credentials"
+	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 )
 
 func main() {
@@ -24,6 +25,7 @@ func main() {
 
 	shop, err := rocketmq.NewProducer(node, rocketmq.WithTopics("example-grpc"))
 	check(err)
+	shop.SetRequestTimeout(30 * time.Second) // the default of 3 s is short for a busy machine
 	check(shop.Start())
 	for i, state := range []string{"open", "paid", "sent"} {
 		m := &rocketmq.Message{Topic: "example-grpc", Body: []byte("42 EUR")}
@@ -37,9 +39,13 @@ func main() {
 	billing, err := rocketmq.NewSimpleConsumer(node, rocketmq.WithSimpleAwaitDuration(5*time.Second),
 		rocketmq.WithSimpleSubscriptionExpressions(map[string]*rocketmq.FilterExpression{"example-grpc": rocketmq.NewFilterExpression("paid || sent")}))
 	check(err)
+	billing.SetRequestTimeout(30 * time.Second)
 	check(billing.Start())
 	for got := 0; got < 2; {
-		messages, err := billing.Receive(ctx, 16, 20*time.Second) // it has them for so long; then others get them
+		messages, err := billing.Receive(ctx, 16, time.Minute) // it has them for so long; then others get them
+		if status, ok := rocketmq.AsErrRpcStatus(err); ok && status.GetCode() == int32(v2.Code_MESSAGE_NOT_FOUND) {
+			continue // none came within the await duration
+		}
 		check(err)
 		for _, m := range messages {
 			fmt.Printf("%s is %s\n", m.GetKeys()[0], *m.GetTag())
