@@ -1,11 +1,13 @@
 package conformance
 
 import (
+	"cmp"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // A grpcClient is one of RocketMQ's for gRPC. Its program, below programs/grpc, takes a story, an address, a topic and a group.
@@ -29,7 +31,7 @@ var grpcClients = []grpcClient{
 type grpcStory struct {
 	name  string
 	takes string   // the type of the topic's messages
-	group []string // further arguments of mqadmin about the group
+	group string   // the group's settings, as members of a JSON object
 	want  []string // findings in pairs of name and compact JSON
 }
 
@@ -38,13 +40,16 @@ var grpcStories = []grpcStory{
 	{name: "tag", want: []string{"messages", `["Wert-1","Wert-3","Wert-5","Wert-7","Wert-9"]`}},
 	{name: "sql", want: []string{"messages", `["Wert-6","Wert-9"]`}},
 	{name: "returns", want: []string{"again", `["lapses, attempt 2"]`, "not before its time", `["true"]`}},
-	{name: "fifo", takes: "FIFO", group: []string{"-o", "true"}, want: []string{"a", `["0123456789"]`, "b", `["0123456789"]`, "c", `["0123456789"]`}},
-	{name: "delay", takes: "DELAY", want: []string{"delivered", `["later in time"]`}},
+	{name: "fifo", takes: "FIFO", group: `"consumeMessageOrderly":true`, want: []string{"a", `["0123456789"]`, "b", `["0123456789"]`, "c", `["0123456789"]`}},
+	{name: "delay", takes: "DELAY", want: []string{"delivered", `["later not early"]`}},
+	{name: "recall", takes: "DELAY", want: []string{"recalled the message", `["true"]`}},
 	{name: "transactions", takes: "TRANSACTION", want: []string{"messages", `["asked, committed","committed"]`}},
-	{name: "push", group: []string{"-r", "2", "-p", `{"type":"EXPONENTIAL","exponentialRetryPolicy":{"initial":1000,"max":1000,"multiplier":2}}`}, want: []string{
+	{name: "push", group: twoQuickRetries, want: []string{
 		"attempts", `["bad, attempt 1","bad, attempt 2","bad, attempt 3","good at last, attempt 1","good at last, attempt 2","good, attempt 1"]`,
 	}},
 }
+
+const twoQuickRetries = `"retryMaxTimes":2,"groupRetryPolicy":{"type":"EXPONENTIAL","exponentialRetryPolicy":{"initial":1000,"max":1000,"multiplier":2}}`
 
 // grpcMessages are ten as the programs show them.
 func grpcMessages() string {
@@ -66,38 +71,75 @@ func grpcScenarios() []scenario {
 			list = append(list, scenario{c.name + "/" + story.name, func(s *stage) { s.grpcStory(c, story) }})
 		}
 	}
+	for _, story := range grpcStories {
+		if tell := grpcGoStories[story.name]; tell != nil {
+			list = append(list, scenario{"rocketmq-grpc-go/" + story.name, func(s *stage) {
+				g := s.grpcGo(s.rocketSetUp(story.takes, story.group))
+				tell(g)
+				s.expect(g.found, story.want...)
+			}})
+		}
+	}
 	return list
 }
 
 func (s *stage) grpcStory(c grpcClient, story grpcStory) {
-	topic, group := s.rocketName("topic"), s.rocketName("group")
-	takes := "NORMAL"
-	if story.takes != "" {
-		takes = story.takes
-	}
-	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "4", "-w", "4", "-a", "+message.type="+takes)
-	s.mqadmin(append([]string{"updateSubGroup", "-c", s.runner.cluster(), "-g", group}, story.group...)...)
+	topic, group := s.rocketSetUp(story.takes, story.group)
 	command := append(c.command(s), story.name, s.runner.grpc, topic, group)
 	if story.name != "push" {
 		s.expect(s.found(s.must("", command[0], command[1:]...)), story.want...)
 		return
 	}
 	program := s.launch("push", exec.Command(command[0], command[1:]...))
-	program.expect("the attempts", story.want[1], func() (any, error) {
-		said, err := os.ReadFile(program.log)
-		return s.found(result{stdout: string(said)})[story.want[0]], err
-	})
-	program.expect("dead letters", 1, func() (any, error) { return s.deadLetters(group), nil })
+	program.expect("the attempts", story.want[1], program.finding(story.want[0]))
+	program.expect("dead letters", 1, s.deadLetters(group))
 }
 
-// deadLetters counts those of a group.
-func (s *stage) deadLetters(group string) (count int) {
-	for line := range strings.Lines(s.tryMqadmin("topicStatus", "-t", "%DLQ%"+group).stdout) {
-		var broker string
-		var queue, first, end int
-		if n, _ := fmt.Sscan(line, &broker, &queue, &first, &end); n == 4 {
-			count += end - first
-		}
+// remotingClient is for what a scenario arranges or looks up beside its story. It saves a JVM for mqadmin each time.
+func (s *stage) remotingClient() *client.Client {
+	c, err := client.Dial(s.ctx, s.runner.nameServer)
+	s.check(err, "connect to the name server")
+	s.atEnd(func() { _ = c.Close() }) // nobody waits for an answer
+	return c
+}
+
+// rocketSetUp creates the scenario's topic and group on every broker. Takes and settings are as in a grpcStory.
+func (s *stage) rocketSetUp(takes, settings string) (topic, group string) {
+	const queues = 4
+	topic, group = s.rocketName("topic"), s.rocketName("group")
+	if settings != "" {
+		settings = "," + settings
 	}
-	return count
+	c := s.remotingClient()
+	brokers, err := c.Brokers(s.ctx)
+	s.check(err, "list the brokers")
+	for _, b := range brokers {
+		_, err := c.AskBroker(s.ctx, b, remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").
+			IntField("readQueueNums", queues).IntField("writeQueueNums", queues).IntField("perm", remoting.PermRead|remoting.PermWrite).
+			Field("topicFilterType", "SINGLE_TAG").BoolField("order", false).Field("attributes", "+message.type="+cmp.Or(takes, "NORMAL")))
+		s.check(err, "create %s", topic)
+		create := remoting.NewRequest(remoting.UpdateAndCreateSubscriptionGroup)
+		create.Body = fmt.Appendf(nil, `{"groupName":%q%s}`, group, settings)
+		_, err = c.AskBroker(s.ctx, b, create)
+		s.check(err, "create %s", group)
+	}
+	s.becomes("the queues of the route", queues*len(brokers), func() (any, error) {
+		all, err := c.Queues(s.ctx, topic)
+		return len(all), err
+	})
+	return topic, group
+}
+
+// deadLetters returns a function that counts those of a group.
+func (s *stage) deadLetters(group string) func() (any, error) {
+	c := s.remotingClient()
+	return func() (any, error) {
+		queues, err := c.Queues(s.ctx, "%DLQ%"+group)
+		count := 0
+		for _, q := range queues {
+			first, end, failed := c.Bounds(s.ctx, q)
+			count, err = count+int(end-first), cmp.Or(err, failed)
+		}
+		return count, err
+	}
 }

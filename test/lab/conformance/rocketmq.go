@@ -46,10 +46,11 @@ func rocketScenarios(kafka bool) []scenario {
 				scenario{c.name + "/kafka-retry", func(s *stage) { s.rocketRetriesKafka(c) }})
 		}
 	}
-	list = append(list, scenario{"rocketmq-java-5/pop", rocketPop})
+	list = append(list, scenario{"rocketmq-java-5/pop", rocketPop}, scenario{"rocketmq-java-5/pop-kinds", popKinds})
 	if kafka {
 		list = append(list, scenario{"rocketmq-go/kafka-tools", rocketGroupByKafkaTools}, scenario{"rocketmq-java-5/kafka-share", rocketSharesWithKafka},
-			scenario{"franz-go/share-dead-letters", shareDeadLetters})
+			scenario{"franz-go/share-dead-letters", shareDeadLetters}, scenario{"rocketmq-java-5/pop-dead-letter", popDeadLetter},
+			scenario{"rocketmq-grpc-go/resend", grpcResend})
 	}
 	return list
 }
@@ -61,10 +62,15 @@ func (s *stage) rocket(c rocketClient, verb, topic string, more ...string) resul
 
 // rocketBy is rocket with properties of its JVM.
 func (s *stage) rocketBy(c rocketClient, properties []string, verb, topic string, more ...string) result {
+	return s.must("", "java", slices.Concat(properties, s.rocketArguments(c, verb, topic), more)...)
+}
+
+// rocketArguments are those with which java runs the program.
+func (s *stage) rocketArguments(c rocketClient, verb, topic string) []string {
 	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
 		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", verb == "push"), // either kind; the newer line knows both
 		"-cp", s.runner.programs.rocket + ":" + c.jars(s) + "/*", "RocketClient"}
-	return s.must("", "java", slices.Concat(properties, jvm, []string{verb, s.runner.nameServer, topic, s.rocketName("group")}, more)...)
+	return append(jvm, verb, s.runner.nameServer, topic, s.rocketName("group"))
 }
 
 // rocketCount is how many messages a scenario sends.

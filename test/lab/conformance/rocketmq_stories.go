@@ -124,9 +124,7 @@ func (s *stage) rocketStory(c rocketClient, story rocketStory) {
 
 // rocketPop has mqadmin set a group so that its consumers pop.
 func rocketPop(s *stage) {
-	topic, group := s.rocketName("topic"), s.rocketName("group")
-	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "4", "-w", "4")
-	s.mqadmin("updateSubGroup", "-c", s.runner.cluster(), "-g", group)
+	topic, group := s.rocketSetUp("NORMAL", "")
 	s.holds("the mode", s.mqadmin("setConsumeMode", "-c", s.runner.cluster(), "-t", topic, "-g", group, "-m", "POP"), "consume mode[POP]")
 	s.expect(s.found(s.rocket(rocketClients[1], "pop", topic)),
 		"failures", `{"good at last, 0 times before":1}`,

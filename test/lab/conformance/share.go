@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +16,11 @@ func shareScenarios() []scenario {
 		{"java/share", javaShare},
 		{"java/share-explicit", javaShareExplicit},
 		{"franz-go/share", franzShare},
+		{"franz-go/share-limit", franzShareLimit},
+		{"franz-go/share-lost-member", shareLostMember},
+		{"java/share-lapses", shareLapses},
+		{"java/share-transactions", shareTransactions(firstByJava)},
+		{"franz-go/share-transactions", shareTransactions(firstByFranz)},
 		{"tools/console-share-consumer", consoleShare},
 		{"tools/share-groups", shareGroupsTool},
 	}
@@ -23,6 +29,7 @@ func shareScenarios() []scenario {
 // shareFromStart has a share group begin with the first record: else it would get only what is written after its first member has come.
 func (s *stage) shareFromStart(group string) {
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset", "earliest")
+	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "60000") // the longest, for slow machines
 }
 
 // configure sets a config of a topic or a group.
@@ -197,53 +204,108 @@ func shareGroupsTool(s *stage) {
 	s.lacks("list", s.mustTool(shareTool, "--list"), group+"\n")
 }
 
-// rocketSharesWithKafka has one group of RocketMQ's consumers that pop and of Kafka's that share: what one gives back comes to the other, and both count.
-func rocketSharesWithKafka(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.rocketName("group")
-	s.valuesOf(topic, "plain", "for all")
-	s.mqadmin("updateSubGroup", "-c", s.runner.cluster(), "-g", group)
-	s.mqadmin("setConsumeMode", "-c", s.runner.cluster(), "-t", topic, "-g", group, "-m", "POP")
-	pop := func(count string) findings { return s.found(s.rocket(rocketClients[1], "pop-some", topic, count)) }
-	s.expect(pop("2"), "got", `{"for all, 0 times before":1,"plain, 0 times before":1}`)
-	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
-	var got []string
-	for len(got) == 0 {
-		fetches := member.PollFetches(s.ctx)
+// nextShared waits for a record of a member that has one at a time.
+func (s *stage) nextShared(member *kgo.Client) *kgo.Record {
+	for {
+		fetches := member.PollRecords(s.ctx, 1)
 		s.check(fetches.Err0(), "poll")
-		fetches.EachRecord(func(r *kgo.Record) {
-			got = append(got, fmt.Sprint(string(r.Value), " ", r.DeliveryCount()))
-		})
+		if records := fetches.Records(); len(records) > 0 {
+			return records[0]
+		}
 	}
-	member.Close() // it releases what it has not acknowledged
-	s.equal("what a member of the share group got", got, []string{"for all 2"})
-	s.expect(pop("1"), "got", `{"for all, 2 times before":1}`)
-	s.leaves(group, topic, 0)
 }
 
-// shareDeadLetters rejects a record, and another one when the group has named a topic for them (KIP-1191, which Apache Kafka has from 4.4 on).
+// franzShareLimit renews and releases a record until it has been delivered as often as the group allows.
+func franzShareLimit(s *stage) {
+	topic, group := s.newTopic("topic", 1), s.own("group")
+	s.shareFromStart(group)
+	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.delivery.count.limit", "3")
+	s.valuesOf(topic, "bad")
+	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
+	for delivery := range int32(3) {
+		r := s.nextShared(member)
+		s.equal("the delivery count", r.DeliveryCount(), delivery+1)
+		for _, how := range []kgo.AckStatus{kgo.AckRenew, kgo.AckRelease} {
+			r.Ack(how)
+			s.check(member.FlushAcks(s.ctx), "%v", how)
+		}
+	}
+	s.valuesOf(topic, "next")
+	s.equal("what comes then", string(s.nextShared(member).Value), "next")
+}
+
+// shareLapses has a member hang with a record. Java's consumer gets it when the lock has lapsed.
+func shareLapses(s *stage) {
+	topic, group := s.newTopic("topic", 1), s.own("group")
+	s.shareFromStart(group)
+	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "15000")
+	s.valuesOf(topic, "lapses")
+	hangs := s.shareSession(group, topic)
+	began := time.Now()
+	s.equal("the first delivery", hangs.fetch(), "0-0, delivery 1")
+	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "1", "--formatter-property", "print.delivery=true")
+	s.matches("a later delivery", out, `^Delivery:[2-5]\tlapses$`)
+	s.equal("it came no sooner than the lock lapsed", time.Since(began) > 14*time.Second, true)
+}
+
+// shareLostMember has a member lose its connection while it has a record.
+func shareLostMember(s *stage) {
+	topic, group := s.newTopic("topic", 1), s.own("group")
+	s.shareFromStart(group)
+	s.valuesOf(topic, "left behind")
+	lost := s.shareSession(group, topic)
+	s.equal("the first delivery", lost.fetch(), "0-0, delivery 1")
+	lost.client.Close()
+	s.equal("the delivery count", s.nextShared(s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))).DeliveryCount(), int32(1))
+}
+
+// inTransaction writes a value in a transaction of its own.
+func (s *stage) inTransaction(topic, value string, end kgo.TransactionEndTry) {
+	producer := s.franz(kgo.TransactionalID(s.own(value)))
+	s.check(producer.BeginTransaction(), "begin a transaction")
+	s.check(producer.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr(), "write %s", value)
+	s.check(producer.EndTransaction(s.ctx, end), "end the transaction")
+}
+
+// shareTransactions has a group that reads committed records only. First returns the first value that a member gets.
+func shareTransactions(first func(s *stage, topic, group string) string) func(*stage) {
+	return func(s *stage) {
+		topic, group := s.newTopic("topic", 1), s.own("group")
+		s.shareFromStart(group)
+		s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.isolation.level", "read_committed")
+		s.inTransaction(topic, "aborted", kgo.TryAbort)
+		s.inTransaction(topic, "committed", kgo.TryCommit)
+		s.equal("the first record", first(s, topic, group), "committed")
+	}
+}
+
+func firstByJava(s *stage, topic, group string) string {
+	return *s.decodeLines(s.java("", "share", topic, group, "1").stdout)[0].Value
+}
+
+func firstByFranz(s *stage, topic, group string) string {
+	return string(s.nextShared(s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))).Value)
+}
+
+// shareDeadLetters rejects a record of an aborted transaction, and another one when the group has named a topic for them
+// (KIP-1191, which Apache Kafka has from 4.4 on).
 func shareDeadLetters(s *stage) {
 	topic, named, group := s.newTopic("topic", 1), s.newTopic("named", int32(s.runner.nodes)), s.own("group") // a partition for each shard
 	s.shareFromStart(group)
-	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
-	reject := func(value string) {
-		s.valuesOf(topic, value)
-		for rejected := false; !rejected; {
-			fetches := member.PollFetches(s.ctx)
-			s.check(fetches.Err0(), "poll")
-			fetches.EachRecord(func(r *kgo.Record) {
-				s.equal("a record", string(r.Value), value)
-				r.Ack(kgo.AckReject)
-				rejected = true
-			})
-		}
-		s.check(member.FlushAcks(s.ctx), "reject %s", value)
-	}
-	reject("first")
+	s.inTransaction(topic, "first", kgo.TryAbort)
+	first := s.shareSession(group, topic)
+	s.equal("the record", first.fetch(), "0-0, delivery 1")
+	first.acknowledge(0, kgo.AckReject) // and nobody fetches afterwards
 	s.equal("the dead letter", *s.fetchAll(1, "dlq."+group)[0].Value, "first")
+	s.holds("a resend to the group", s.run("", s.runner.binary, "dlq", "resend", group, "--bootstrap", s.runner.kafka).all(), "is a share group", "--to "+topic)
+	s.matches("the list of dead letters", s.duolog("dlq", "list"), `^`+group+` +1 `)
 	s.configure(kmsg.ConfigResourceTypeTopic, named, "errors.deadletterqueue.group.enable", "true")
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "errors.deadletterqueue.topic.name", named)
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "errors.deadletterqueue.copy.record.enable", "true")
-	reject("second")
+	s.valuesOf(topic, "second")
+	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
+	s.nextShared(member).Ack(kgo.AckReject)
+	s.check(member.FlushAcks(s.ctx), "reject")
 	letter := s.fetchAll(1, named)[0]
 	s.equal("the dead letter in the group's own topic", *letter.Value, "second")
 	var headers []string
@@ -251,6 +313,6 @@ func shareDeadLetters(s *stage) {
 		headers = append(headers, strings.TrimPrefix(*h[0], "__dlq.errors.")+"="+*h[1])
 	}
 	s.equal("its headers", headers, []string{
-		"topic=" + topic, "partition=0", "offset=1", "group=" + group, "delivery.count=1", "message=Offset rejected by client.",
+		"topic=" + topic, "partition=0", "offset=2", "group=" + group, "delivery.count=1", "message=Offset rejected by client.",
 	})
 }

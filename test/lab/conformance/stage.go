@@ -191,3 +191,8 @@ func (s *stage) until(what string, holds func() bool) {
 		}
 	}
 }
+
+// duolog runs a verb of our own command line, which has to succeed.
+func (s *stage) duolog(args ...string) string {
+	return s.must("", s.runner.binary, append(args, "--bootstrap", s.runner.kafka)...).stdout
+}

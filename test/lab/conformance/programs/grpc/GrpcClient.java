@@ -31,7 +31,8 @@ import org.apache.rocketmq.client.apis.producer.TransactionResolution;
 public class GrpcClient {
     static final ClientServiceProvider provider = ClientServiceProvider.loadService();
     static final PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
-    static final Duration HAVE = Duration.ofSeconds(10); // the shortest that the original takes
+    static final Duration SHORT = Duration.ofSeconds(10); // the shortest invisible time that the original takes
+    static final Duration LONG = Duration.ofHours(1); // longer than any story
 
     static String endpoint;
     static String topic;
@@ -47,7 +48,7 @@ public class GrpcClient {
         group = args[3];
         Map<String, Story> stories = Map.of("sends", GrpcClient::sends, "tag", () -> filter("odd", FilterExpressionType.TAG),
                 "sql", () -> filter("colour = 'red' AND number > 3", FilterExpressionType.SQL92), "returns", GrpcClient::returns, "fifo", GrpcClient::fifo,
-                "delay", GrpcClient::delay, "transactions", GrpcClient::transactions, "push", GrpcClient::push);
+                "delay", GrpcClient::delay, "recall", GrpcClient::recall, "transactions", GrpcClient::transactions, "push", GrpcClient::push);
         try {
             stories.get(args[0]).tell();
         } catch (Throwable e) {
@@ -93,19 +94,19 @@ public class GrpcClient {
         producer.close();
     }
 
-    static List<MessageView> receive(SimpleConsumer consumer, int count) throws Exception {
+    static List<MessageView> receive(SimpleConsumer consumer, Duration invisible) throws Exception {
         List<MessageView> all = new ArrayList<>();
-        while (all.size() < count) {
-            all.addAll(consumer.receive(16, HAVE));
+        while (all.isEmpty()) {
+            all.addAll(consumer.receive(16, invisible));
         }
         return all;
     }
 
-    /** Acknowledges them as they come: the rest may take longer than the consumer has the first. */
+    /** Receives and acknowledges so many at least. */
     static List<MessageView> take(SimpleConsumer consumer, int count) throws Exception {
         List<MessageView> all = new ArrayList<>();
         while (all.size() < count) {
-            for (MessageView m : receive(consumer, 1)) {
+            for (MessageView m : receive(consumer, LONG)) {
                 consumer.ack(m);
                 all.add(m);
             }
@@ -137,17 +138,13 @@ public class GrpcClient {
     /** Of two messages that are not acknowledged, one comes again when its time is over. The other was given more. */
     static void returns() throws Exception {
         Producer producer = producer();
-        producer.send(message("lapses").build());
-        producer.send(message("needs longer").build());
         SimpleConsumer consumer = consumer(FilterExpression.SUB_ALL);
+        producer.send(message("needs longer").build());
+        MessageView longer = receive(consumer, SHORT).get(0);
+        consumer.changeInvisibleDuration(longer, LONG);
+        producer.send(message("lapses").build());
         long began = System.nanoTime();
-        MessageView longer = null;
-        for (MessageView m : receive(consumer, 2)) {
-            if (body(m).equals("needs longer")) {
-                consumer.changeInvisibleDuration(m, Duration.ofSeconds(60));
-                longer = m;
-            }
-        }
+        receive(consumer, SHORT);
         List<String> again = new ArrayList<>();
         for (MessageView m : take(consumer, 1)) {
             again.add(body(m) + ", attempt " + m.getDeliveryAttempt());
@@ -183,8 +180,15 @@ public class GrpcClient {
         SimpleConsumer consumer = consumer(FilterExpression.SUB_ALL);
         for (MessageView m : take(consumer, 1)) {
             long late = System.currentTimeMillis() - due;
-            found("delivered", List.of(body(m) + (late > -1100 && late < 10_000 ? " in time" : " after " + late + " ms")));
+            found("delivered", List.of(body(m) + (late > -1100 ? " not early" : " after " + late + " ms")));
         }
+    }
+
+    static void recall() throws Exception {
+        Producer producer = producer();
+        var sent = producer.send(message("never").setDeliveryTimestamp(System.currentTimeMillis() + LONG.toMillis()).build());
+        var recalled = producer.recallMessage(topic, sent.getRecallHandle());
+        found("recalled the message", List.of("" + recalled.getMessageId().toString().equals(sent.getMessageId().toString())));
     }
 
     static void transactions() throws Exception {

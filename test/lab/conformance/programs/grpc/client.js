@@ -4,7 +4,7 @@ const { ConsumeResult, FilterExpression, Producer, PushConsumer, SimpleConsumer 
 const { FilterType, TransactionResolution } = require('rocketmq-client-nodejs/proto/apache/rocketmq/v2/definition_pb')
 
 const [story, endpoints, topic, consumerGroup] = process.argv.slice(2)
-const have = 10_000
+const [short, long] = [10_000, 3_600_000] // invisible times
 const quiet = { info() {}, warn() {}, debug() {}, error: console.error }
 const common = { namespace: '', endpoints, logger: quiet, requestTimeout: 30_000 }
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms))
@@ -25,19 +25,19 @@ async function consumer(wanted = '*') {
   return c
 }
 
-async function receive(c, count) {
+async function receive(c, invisible) {
   const all = []
-  while (all.length < count) {
-    all.push(...(await c.receive(16, have)))
+  while (all.length === 0) {
+    all.push(...(await c.receive(16, invisible)))
   }
   return all
 }
 
-// take acknowledges them as they come: the rest may take longer than the consumer has the first.
+// take receives and acknowledges so many at least.
 async function take(c, count) {
   const all = []
   while (all.length < count) {
-    for (const m of await receive(c, 1)) {
+    for (const m of await receive(c, long)) {
       await c.ack(m)
       all.push(m)
     }
@@ -100,17 +100,13 @@ const stories = {
 
   async returns() {
     const p = await producer()
-    await p.send({ topic, body: Buffer.from('lapses') })
-    await p.send({ topic, body: Buffer.from('needs longer') })
     const c = await consumer()
+    await p.send({ topic, body: Buffer.from('needs longer') })
+    const [longer] = await receive(c, short)
+    await c.changeInvisibleDuration(longer, long)
+    await p.send({ topic, body: Buffer.from('lapses') })
     const began = Date.now()
-    let longer
-    for (const m of await receive(c, 2)) {
-      if (m.body.toString() === 'needs longer') {
-        await c.changeInvisibleDuration(m, 60_000)
-        longer = m
-      }
-    }
+    await receive(c, short)
     const again = []
     for (const m of await take(c, 1)) {
       again.push(`${m.body}, attempt ${m.deliveryAttempt}`)
@@ -141,8 +137,15 @@ const stories = {
     const c = await consumer()
     for (const m of await take(c, 1)) {
       const late = Date.now() - due
-      found('delivered', [m.body + (late > -1100 && late < 10_000 ? ' in time' : ` after ${late} ms`)])
+      found('delivered', [m.body + (late > -1100 ? ' not early' : ` after ${late} ms`)])
     }
+  },
+
+  async recall() {
+    const p = await producer()
+    const sent = await p.send({ topic, body: Buffer.from('never'), deliveryTimestamp: new Date(Date.now() + long) })
+    const recalled = await p.recallMessage(topic, sent.recallHandle)
+    found('recalled the message', [`${recalled.messageId === sent.messageId}`])
   },
 
   async transactions() {

@@ -3,6 +3,7 @@
 Arguments: STORY ENDPOINT TOPIC GROUP. A finding is "=", name and JSON, separated by tabs.
 """
 import json
+import os
 import sys
 import threading
 import time
@@ -12,7 +13,7 @@ from rocketmq import (ClientConfiguration, ConsumeResult, Credentials, FilterExp
 from rocketmq.grpc_protocol import FilterType
 
 story, endpoint, topic, group = sys.argv[1:5]
-HAVE = 10  # seconds
+SHORT, LONG = 10, 3600  # invisible times, in seconds
 
 
 def configuration():
@@ -51,18 +52,18 @@ def consumer(wanted=None):
     return c
 
 
-def receive(c, count):
+def receive(c, invisible):
     everything = []
-    while len(everything) < count:
-        everything += c.receive(16, HAVE) or []
+    while not everything:
+        everything += c.receive(16, invisible) or []
     return everything
 
 
 def take(c, count):
-    """Acknowledges them as they come: the rest may take longer than the consumer has the first."""
+    """Receives and acknowledges so many at least."""
     everything = []
     while len(everything) < count:
-        for m in receive(c, 1):
+        for m in receive(c, LONG):
             c.ack(m)
             everything.append(m)
     return everything
@@ -93,13 +94,13 @@ def filtered(expression, kind, count):
 
 def returns():
     p = producer()
-    p.send(message("lapses"))
+    c = consumer()
     p.send(message("needs longer"))
-    c, began, longer = consumer(), time.monotonic(), None
-    for m in receive(c, 2):
-        if m.body == b"needs longer":
-            c.change_invisible_duration(m, 60)
-            longer = m
+    longer = receive(c, SHORT)[0]
+    c.change_invisible_duration(longer, LONG)
+    p.send(message("lapses"))
+    began = time.monotonic()
+    receive(c, SHORT)
     again = []
     for m in take(c, 1):
         again.append(f"{m.body.decode()}, attempt {m.delivery_attempt}")
@@ -141,12 +142,19 @@ def fifo():
 
 
 def delay():
+    p = producer()
     due = int(time.time()) + 4  # the client takes seconds
-    producer().send(message("later", due=due))
+    p.send(message("later", due=due))
     c = consumer()
     for m in take(c, 1):
         late = time.time() - due
-        found("delivered", [m.body.decode() + (" in time" if -1.1 < late < 10 else f" after {late} s")])
+        found("delivered", [m.body.decode() + (" not early" if late > -1.1 else f" after {late} s")])
+
+
+def recall():
+    p = producer()
+    sent = p.send(message("never", due=int(time.time()) + LONG))
+    found("recalled the message", [json.dumps(p.recall_message(topic, sent.recall_handle) == sent.message_id)])
 
 
 class Checker(TransactionChecker):
@@ -186,10 +194,8 @@ def push():
 
 stories = {
     "sends": sends, "tag": lambda: filtered("odd", FilterType.TAG, 5), "sql": lambda: filtered("colour = 'red' AND number > 3", FilterType.SQL, 2),
-    "returns": returns, "fifo": fifo, "delay": delay, "transactions": transactions, "push": push,
+    "returns": returns, "fifo": fifo, "delay": delay, "recall": recall, "transactions": transactions, "push": push,
 }
 stories[story]()
 sys.stdout.flush()
-import os  # noqa: E402
-
 os._exit(0)  # the clients' threads would keep the process

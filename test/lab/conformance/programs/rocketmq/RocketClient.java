@@ -33,7 +33,8 @@ public class RocketClient {
         stories.put("sql", Filtering::sql);
         stories.put("trace", Finding::trace);
         stories.put("pop", Popping::pop);
-        stories.put("pop-some", Popping::popSome);
+        stories.put("pop-kinds", PopKinds::kinds);
+        stories.put("pop-worker", PopKinds::worker);
     }
 
     public static void main(String[] args) {
