@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/fnv"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
@@ -178,8 +179,9 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 		case last >= lent.Next:
 			return faultf(invalidRequest, "offset %d was not lent yet", last)
 		}
-		next := first
-		for _, open := range a.place.store.OpenLeases(key.Group, a.place.queue, first, last) {
+		next, leases := first, a.place.store.OpenLeases(key.Group, a.place.queue, first, last)
+		items = slices.Grow(items, len(leases))
+		for _, open := range leases {
 			if err := onlyGaps(b, next, open.Offset); err != nil {
 				return err
 			}

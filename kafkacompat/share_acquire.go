@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -87,7 +88,7 @@ func (x *sharing) try(ctx context.Context) error {
 	holding := false
 	for i := range x.parts {
 		p := &x.parts[i]
-		if p.batches, p.lent, p.last = nil, nil, -1; p.err != nil {
+		if p.batches, p.lent, p.last = p.batches[:0], nil, -1; p.err != nil {
 			continue
 		}
 		if x.records >= x.maxRecords || x.bytes > 0 && x.bytes >= int(x.reserved) {
@@ -196,6 +197,12 @@ func (x *sharing) acquisition(p *shared) rocketcore.Acquisition {
 // add copies a batch, with its header completed.
 func (p *shared) add(found *rocketcore.Found) {
 	at := len(p.batches)
+	if size := at + len(found.Batch); size > cap(p.batches) {
+		if p.memory == nil {
+			p.memory = new(memory.Block)
+		}
+		p.batches = p.memory.Grow(max(size, 2*at), p.batches)[:at]
+	}
 	p.batches = append(p.batches, found.Batch...)
 	batch := message.Batch(p.batches[at:])
 	batch.SetBaseOffset(found.BaseOffset)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/kafkacompat/sharesession"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/kafka"
@@ -49,6 +50,7 @@ type shared struct {
 	err   error
 
 	batches []byte
+	memory  *memory.Block  // of batches
 	last    message.Offset // base offset of the last of them
 	lent    []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 }
@@ -220,6 +222,7 @@ func (x *sharing) response() *kmsg.ShareFetchResponse {
 type sharedAnswer struct {
 	*kmsg.ShareFetchResponse
 	*sharing
+	encoded *memory.Block
 }
 
 var _ kafka.Gatherer = (*sharedAnswer)(nil)
@@ -229,11 +232,23 @@ func (a *sharedAnswer) foundBytes() int { return a.bytes }
 
 // Gather encodes the answer.
 func (a *sharedAnswer) Gather(head []byte) net.Buffers {
-	return net.Buffers{a.AppendTo(head)}
+	const perPartition, perRun = 128, 19 // bytes around the batches; if that is too little, append makes room
+	size := a.bytes + perPartition*(1+len(a.acks))
+	for i := range a.parts {
+		if runs := len(a.parts[i].lent); runs > 0 {
+			size += perPartition + perRun*runs
+		}
+	}
+	a.encoded = new(memory.Block)
+	return net.Buffers{head, a.AppendTo(a.encoded.Allocate(size)[:0])}
 }
 
 // Release gives the memory back.
 func (a *sharedAnswer) Release() {
 	a.front.fetchMemory.give(a.reserved)
-	a.reserved = 0
+	a.encoded.Release()
+	for i := range a.parts {
+		a.parts[i].memory.Release()
+	}
+	a.reserved, a.encoded, a.parts = 0, nil, nil
 }

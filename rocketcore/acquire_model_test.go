@@ -105,13 +105,15 @@ func newLibrary(t *testing.T, seed uint64, breaks InjectedFaults) *library {
 	return l
 }
 
+func (l *library) close() {
+	for _, s := range l.net.stores {
+		_ = s.Close()
+	}
+	l.net.wires.Wait()
+}
+
 func (l *library) run(steps int) {
-	defer func() {
-		for _, s := range l.net.stores {
-			_ = s.Close()
-		}
-		l.net.wires.Wait()
-	}()
+	defer l.close()
 	for range steps {
 		if l.step(); len(l.wrong) > 0 || l.t.Failed() {
 			return

@@ -143,6 +143,7 @@ func (s *Store) OpenLeases(group string, q message.Queue, first, last message.Of
 	leases := &m.state.Leases
 	first, last = max(first, leases.Settled(lent)), min(last, lent.Next-1)
 	if last-first < message.Offset(leases.Count(lent)) {
+		open = make([]OpenLease, 0, max(last-first+1, 0))
 		for at := first; at <= last; at++ {
 			if l := leases.Get(lent, at); l != nil {
 				open = append(open, OpenLease{at, l.Holder, int(l.Count)})

@@ -75,7 +75,15 @@ const PropertyPopHandle = "POP_CK"
 
 // String is the handle as clients have it.
 func (h *PopHandle) String() string {
-	return fmt.Sprintf("%d %d %d %d %s %s %d %d %d", h.StartOffset, h.PopTime, h.InvisibleMillis, h.ReviveQueue, h.Retry, h.Broker, h.QueueID, h.Offset, h.Position)
+	b := make([]byte, 0, 128)
+	for _, n := range [...]int64{h.StartOffset, h.PopTime, h.InvisibleMillis, int64(h.ReviveQueue)} {
+		b = append(strconv.AppendInt(b, n, 10), ' ')
+	}
+	b = append(append(append(b, h.Retry...), ' '), h.Broker...)
+	for _, n := range [...]int64{int64(h.QueueID), h.Offset, h.Position} {
+		b = strconv.AppendInt(append(b, ' '), n, 10)
+	}
+	return string(b)
 }
 
 // OrderedPop is the number by which clients know messages that were popped in order (KeyBuilder.POP_ORDER_REVIVE_QUEUE).
@@ -86,12 +94,13 @@ var ErrHandle = errors.New("the message's handle (extraInfo) is not one of a pop
 
 // ParsePopHandle reads a handle. The offset may be missing.
 func ParsePopHandle(text string) (PopHandle, error) {
-	fields := strings.Split(text, " ")
-	if len(fields) < 7 || len(fields) > 9 { // the ninth is the proxy's
+	count := strings.Count(text, " ") + 1
+	if count < 7 || count > 9 { // the ninth is the proxy's
 		return PopHandle{}, fmt.Errorf("%w: %q", ErrHandle, clip(text))
 	}
-	numbers := [9]int64{}
-	for i, field := range fields {
+	fields, numbers, rest := [9]string{}, [9]int64{}, text
+	for i := range count {
+		fields[i], rest, _ = strings.Cut(rest, " ")
 		if i == 4 || i == 5 {
 			continue
 		}
@@ -99,7 +108,7 @@ func ParsePopHandle(text string) (PopHandle, error) {
 		if i == 3 || i == 6 {
 			bits = 32
 		}
-		n, err := strconv.ParseInt(field, 10, bits)
+		n, err := strconv.ParseInt(fields[i], 10, bits)
 		if err != nil {
 			return PopHandle{}, fmt.Errorf("%w: %q", ErrHandle, clip(text))
 		}

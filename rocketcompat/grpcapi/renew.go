@@ -22,8 +22,8 @@ const (
 	returnAfter = time.Second
 	// returnTime bounds how long a node tries to say so.
 	returnTime = 5 * time.Second
-	// renewedAtOnce is how many messages are renewed or returned at a time.
-	renewedAtOnce = 32
+	// settledAtOnce is how many messages are acknowledged, renewed or returned at a time.
+	settledAtOnce = 32
 )
 
 // renewals are the messages that a client has and that are renewed for it.
@@ -81,9 +81,9 @@ func (r *renewals) renewed(handle string, now time.Time) {
 
 // renew renews a client's messages. One that the client does not have any more is forgotten; what fails otherwise is tried again.
 func (r *renewals) renew(ctx context.Context, c *client) {
-	each(r.due(time.Now()), func(l *lent) {
+	each(r.due(time.Now()), func(l lent) {
 		now := time.Now()
-		switch err := c.hide(ctx, l, renewedFor); {
+		switch err := c.hide(ctx, &l, renewedFor); {
 		case err == nil:
 			r.renewed(l.handle, now)
 		case isRefused(err, remoting.NoMessage):
@@ -96,9 +96,9 @@ func (r *renewals) renew(ctx context.Context, c *client) {
 func (r *renewals) drop(c *client, left []lent) {
 	ctx, cancel := context.WithTimeout(context.Background(), returnTime)
 	defer cancel()
-	each(left, func(l *lent) {
+	each(left, func(l lent) {
 		r.remove(l.handle)
-		_ = c.hide(ctx, l, returnAfter) // else they come back when their time is over
+		_ = c.hide(ctx, &l, returnAfter) // else they come back when their time is over
 	})
 }
 
@@ -115,11 +115,16 @@ func (r *renewals) end(c *client) {
 	}
 }
 
-func each(all []lent, f func(l *lent)) {
+// each does something about several messages at a time, so that their commands share a sync of the log.
+func each[T any](all []T, f func(T)) {
+	if len(all) == 1 {
+		f(all[0])
+		return
+	}
 	var g errgroup.Group
-	g.SetLimit(renewedAtOnce)
+	g.SetLimit(settledAtOnce)
 	for i := range all {
-		g.Go(func() error { f(&all[i]); return nil })
+		g.Go(func() error { f(all[i]); return nil })
 	}
 	_ = g.Wait() // no f fails
 }

@@ -47,9 +47,13 @@ func (s *service) AckMessage(ctx context.Context, r *v2.AckMessageRequest) (*v2.
 	}
 	answer := &v2.AckMessageResponse{}
 	for _, e := range r.GetEntries() {
-		status := statusOf(c.ack(ctx, &lent{nameOf(r.GetGroup()), nameOf(r.GetTopic()), e.GetReceiptHandle()}))
-		answer.Entries = append(answer.Entries, &v2.AckMessageResultEntry{MessageId: e.GetMessageId(), ReceiptHandle: e.GetReceiptHandle(), Status: status})
-		answer.Status = together(answer.Status, status)
+		answer.Entries = append(answer.Entries, &v2.AckMessageResultEntry{MessageId: e.GetMessageId(), ReceiptHandle: e.GetReceiptHandle()})
+	}
+	each(answer.Entries, func(e *v2.AckMessageResultEntry) {
+		e.Status = statusOf(c.ack(ctx, &lent{nameOf(r.GetGroup()), nameOf(r.GetTopic()), e.ReceiptHandle}))
+	})
+	for _, e := range answer.Entries {
+		answer.Status = together(answer.Status, e.Status)
 	}
 	return answer, nil
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/duolog/duolog/internal/fields"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -189,6 +190,7 @@ func (c *Acquire) lendNew(s *applying, q *LeasedQueue, a *Acquired) {
 	if c.From != q.Next || s.Leases.Count(q)+count > int(c.Limit) {
 		return
 	}
+	a.Records = slices.Grow(a.Records, count)
 	each(c.New, func(at message.Offset) {
 		s.Leases.set(q, at, s.lease(c, a.Until, 1))
 		a.Records = append(a.Records, LentRecord{at, 1})

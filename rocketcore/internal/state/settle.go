@@ -50,7 +50,8 @@ func (*Settle) Kind() uint8 { return KindSettle }
 // (1) and how long (8).
 func (c *Settle) encode() (head, body []byte) {
 	le := binary.LittleEndian
-	b := appendQueue(fields.AppendText(nil, c.Group), c.Queue)
+	b := make([]byte, 0, 2+len(c.Group)+queueBytes+4+len(c.Items)*settlementBytes)
+	b = appendQueue(fields.AppendText(b, c.Group), c.Queue)
 	b = le.AppendUint32(b, uint32(len(c.Items)))
 	for _, i := range c.Items {
 		b = le.AppendUint64(b, uint64(i.Offset))
