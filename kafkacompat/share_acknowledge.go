@@ -254,9 +254,14 @@ func settlement(kind int8, rules *shareRules) (rocketcore.Settlement, error) {
 	return rocketcore.Settlement{Do: rocketcore.Accept}, nil
 }
 
-// leaveShares ends a member's session, and gives back what it has and has said nothing of, as if that had never been delivered.
+// leaveShares ends a member's session, and gives back what it has and has said nothing of. Opened names a session whose connection was lost;
+// 0: the member closes it. Only in the first case does the delivery count: a record that crashes its consumers must become a dead letter.
 func (f *Front) leaveShares(ctx context.Context, key sharesession.Key, opened uint64) {
 	img, holder := f.node.Image(), shareHolder(key.Member)
+	back := rocketcore.Return
+	if opened != 0 {
+		back = rocketcore.Release
+	}
 	for _, q := range f.shares.Close(key, opened) {
 		topic, err := topicWithID(img, image.UUID(q.Topic))
 		if err != nil {
@@ -269,7 +274,7 @@ func (f *Front) leaveShares(ctx context.Context, key sharesession.Key, opened ui
 		var items []rocketcore.Settlement
 		for _, open := range p.store.OpenLeases(key.Group, q, 0, math.MaxInt64-1) {
 			if open.Holder == holder {
-				items = append(items, rocketcore.Settlement{Offset: open.Offset, Holder: holder, Do: rocketcore.Return})
+				items = append(items, rocketcore.Settlement{Offset: open.Offset, Holder: holder, Do: back})
 			}
 		}
 		if len(items) == 0 {

@@ -266,7 +266,7 @@ func TestSharing(t *testing.T) {
 	}
 }
 
-// TestLostSharer: what a member has is free as soon as its connection is gone.
+// TestLostSharer: what a member has is free as soon as its connection is gone, and the delivery counts.
 func TestLostSharer(t *testing.T) {
 	t.Parallel()
 	d := openNode(t, Options{Lending: &lender{}})
@@ -282,7 +282,7 @@ func TestLostSharer(t *testing.T) {
 	if err := lost.c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if got := stays.fetch("b", 0, "", func(r *kmsg.ShareFetchRequest) { r.MaxWaitMillis = 60_000 }); got != "0-1×1" {
+	if got := stays.fetch("b", 0, "", func(r *kmsg.ShareFetchRequest) { r.MaxWaitMillis = 60_000 }); got != "0-1×2" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -109,7 +109,7 @@ func (s *sharer) unpack(response *kmsg.ShareFetchResponse, asked time.Time) (got
 				s.w.violate("leases: offset %d is acquired, and is not in the response: %v", at, err)
 				return nil, err
 			}
-			got = append(got, acquired{s.tasks.delivered(records[i].value, &delivery{attempt: int(run.DeliveryCount), asked: asked, shared: true}), at})
+			got = append(got, acquired{s.tasks.delivered(records[i].value, &delivery{attempt: int(run.DeliveryCount), asked: asked}), at})
 		}
 	}
 	return got, err

@@ -26,9 +26,7 @@ type delivery struct {
 	task            *task
 	attempt         int
 	asked, answered time.Time
-	until           time.Time // nobody else may get the record before
-	// shared says that a member of the share group got it. If that loses its connection, the lease ends at once and does not count.
-	shared bool
+	until           time.Time // nobody else may get the record before; zero in a share group, where a lost connection ends the lease
 }
 
 // logTick is the resolution of the log's time.
@@ -62,7 +60,7 @@ func (d *delivery) wrong(trueClocks bool) string {
 	for _, other := range d.task.deliveries {
 		later := d.asked.After(other.answered) // else their answers may have overtaken each other
 		switch {
-		case later && d.attempt < other.attempt, d.attempt == other.attempt && !other.shared && (later || !d.shared):
+		case later && d.attempt < other.attempt, d.attempt == other.attempt:
 			return fmt.Sprintf("is miscounted: attempt %d after attempt %d", d.attempt, other.attempt)
 		case trueClocks && d.attempt > other.attempt && d.answered.Add(2*logTick).Before(other.until):
 			return fmt.Sprintf("is delivered while another consumer has it for %v more", other.until.Sub(d.answered))

@@ -256,7 +256,7 @@ func shareLostMember(s *stage) {
 	lost := s.shareSession(group, topic)
 	s.equal("the first delivery", lost.fetch(), "0-0, delivery 1")
 	lost.client.Close()
-	s.equal("the delivery count", s.nextShared(s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))).DeliveryCount(), int32(1))
+	s.equal("the delivery count", s.nextShared(s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))).DeliveryCount(), int32(2))
 }
 
 // inTransaction writes a value in a transaction of its own.
