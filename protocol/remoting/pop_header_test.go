@@ -29,8 +29,8 @@ func TestPopHandles(t *testing.T) {
 }
 
 func TestPoppedOffsets(t *testing.T) {
-	starts := AppendStartOffset(AppendStartOffset("", 0, 5), 2, 7)
-	offsets := AppendMessageOffsets(AppendMessageOffsets("", 0, []int64{5, 6}), 2, []int64{7})
+	starts := AppendStartOffset(AppendStartOffset("", PopNormal, 0, 5), PopNormal, 2, 7)
+	offsets := AppendMessageOffsets(AppendMessageOffsets("", PopNormal, 0, []int64{5, 6}), PopNormal, 2, []int64{7})
 	if starts != "0 0 5;0 2 7" || offsets != "0 0 5,6;0 2 7" {
 		t.Errorf("%q and %q", starts, offsets)
 	}

@@ -30,7 +30,7 @@ type Process struct {
 
 // startTimeout is how long a server may take to answer connections, stopTimeout how long to end.
 const (
-	startTimeout = 90 * time.Second
+	startTimeout = 4 * time.Minute
 	stopTimeout  = 30 * time.Second
 )
 
