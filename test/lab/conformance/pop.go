@@ -70,7 +70,7 @@ func rocketSharesWithKafka(s *stage) {
 	s.check(c.ChangeInvisibleDuration(got[0], 0), "give back")
 
 	s.leaves(group, topic, 2)
-	s.matches("the lag by mqadmin", s.mqadmin("consumerProgress", "-g", group), `^Consume Diff Total: 2$`)
+	s.matches("committed offset, end and lag", s.duolog("group", "describe", group), `^`+topic+` +0 +0 +2 +2 `)
 
 	member := s.shareSession(group, topic)
 	s.equal("what a member of the share group got", member.fetch(), "0-0, delivery 2")
