@@ -47,6 +47,7 @@ func (v *visit) lookAtListeners(ctx context.Context, configs []admin.Config) {
 	for i, l := range listeners {
 		address := told(l)
 		what := "listener " + l.Name
+		v.lookAtChain(ctx, l, address)
 		limited, cancel := context.WithTimeout(ctx, dialTimeout)
 		says, err := v.ask(limited, l, address)
 		cancel()
@@ -62,9 +63,6 @@ func (v *visit) lookAtListeners(ctx context.Context, configs []admin.Config) {
 			says += "; only from the node's own machine"
 		}
 		v.note(well, what, "", "%s reach %s: %s", people(l.Protocol), address, says)
-		if l.TLS && l.Protocol != broker.Controller {
-			v.lookAtNames(ctx, l, address)
-		}
 		if l.Protocol == broker.HTTP {
 			v.lookAtProcess(ctx, webOf(l, address))
 		}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"path/filepath"
 	"strings"
@@ -128,5 +130,42 @@ func TestDoctorNamesReplicasThatLackSomething(t *testing.T) {
 	d.tellOfReplicas(map[int32]bool{2: true, 3: true})
 	if len(d.findings) != 1 || d.findings[0].What != "node 3, replicas" || d.findings[0].Verdict != dubious {
 		t.Errorf("%+v", d.findings)
+	}
+}
+
+// TestDoctorKnowsWhatClientsSayOfCertificates: also at a listener that the doctor can't log in at.
+func TestDoctorKnowsWhatClientsSayOfCertificates(t *testing.T) {
+	ca, err := authority.New("shop")
+	must.OK(t, err)
+	other, err := authority.New("stranger")
+	must.OK(t, err)
+	file := filepath.Join(t.TempDir(), "node.pem")
+	show := func(by *authority.Authority, host string, days time.Duration) {
+		certificate, key, err := by.Issue("node", host, time.Now().Add(days*24*time.Hour))
+		must.OK(t, err)
+		writeFile(t, file, key+certificate)
+	}
+	show(ca, "127.0.0.1", -1)
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",SASL_SSL://127.0.0.1:0", "--ssl-keystore-location", file, "--log-disk-high-watermark", "100")
+	look := func(code int, want verdict, says string) {
+		t.Helper()
+		if f := findings(t, code, "--bootstrap", n.addresses["PLAINTEXT"])["node 1, listener SASL_SSL, certificate"]; f.Verdict != want || !strings.Contains(f.Says, says) {
+			t.Errorf("%+v, want %v with %q", f, want, says)
+		}
+	}
+	look(1, wrong, "validity check failed")
+	show(ca, "shop.example", 100)
+	look(0, dubious, "No subject alternative names")
+	show(ca, "127.0.0.1", 100)
+	look(0, well, "have to trust CN=shop")
+
+	pair, err := tls.LoadX509KeyPair(file, file)
+	must.OK(t, err)
+	for trusted, want := range map[*authority.Authority]verdict{ca: well, other: dubious} {
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM([]byte(trusted.PEM))
+		if is, says, _ := judgeChain([]*x509.Certificate{pair.Leaf}, "127.0.0.1", roots, time.Now()); is != want {
+			t.Errorf("%v: %s, want %v", is, says, want)
+		}
 	}
 }

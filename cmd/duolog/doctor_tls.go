@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
 	"time"
 
 	"github.com/duolog/duolog/admin"
@@ -35,17 +38,66 @@ func (v *visit) securityOf(l broker.Listener) (*admin.Security, error) {
 	return given, nil
 }
 
-// lookAtNames looks whether a certificate is for the host by which clients are told to connect. Most refuse it otherwise.
-func (v *visit) lookAtNames(ctx context.Context, l broker.Listener, address string) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	shown, err := admin.Certificate(ctx, address)
-	if err != nil {
-		return // it has just been reached; the next visit will tell
+// lookAtChain looks at the certificates that clients of a listener are shown, as a client does.
+func (v *visit) lookAtChain(ctx context.Context, l broker.Listener, address string) {
+	given, err := v.security()
+	if err != nil || !v.showsCertificate(l) {
+		return
 	}
-	if err := shown.VerifyHostname(l.AdvertisedHost); err != nil {
-		v.note(dubious, "listener "+l.Name+", certificate", "issue one with that host as its subjectAltName, or tell clients another host (advertised.listeners)",
-			"clients that check it refuse it: %v", err)
+	var chain []*x509.Certificate
+	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+		chain = s.PeerCertificates // they come before the listener asks for one of ours
+		return nil
+	}}}
+	if conn, err := d.DialContext(ctx, "tcp", address); err == nil {
+		_ = conn.Close() // it was only looked at
+	}
+	if len(chain) == 0 {
+		return // the listener's own finding says why
+	}
+	var roots *x509.CertPool
+	if given.TLS != nil {
+		roots = given.TLS.RootCAs
+	}
+	is, says, mend := judgeChain(chain, l.AdvertisedHost, roots, time.Now())
+	v.note(is, "listener "+l.Name+", certificate", mend, "%s", says)
+}
+
+// showsCertificate says whether a listener has a certificate that clients may check.
+func (v *visit) showsCertificate(l broker.Listener) bool {
+	switch l.Protocol {
+	case broker.Controller:
+		return false
+	case broker.RocketMQ, broker.NameServer, broker.GRPC:
+		return v.settings["tls.server.certPath"] != "" || v.settings["tls.server.mode"] == "enforcing" && v.settings["ssl.keystore.location"] != ""
+	}
+	return l.TLS
+}
+
+// judgeChain says what clients will complain about first, in their own words. Roots are nil for the system's.
+func judgeChain(chain []*x509.Certificate, host string, roots *x509.CertPool, now time.Time) (is verdict, says, mend string) {
+	between := x509.NewCertPool()
+	for _, c := range chain {
+		between.AddCert(c)
+		if now.Before(c.NotBefore) || now.After(c.NotAfter) {
+			return wrong, fmt.Sprintf(`%s is valid from %s to %s; clients say "validity check failed" or "certificate verify failed"`, c.Subject,
+				c.NotBefore.UTC().Format(time.DateTime), c.NotAfter.UTC().Format(time.DateTime)), "replace the certificate; the node takes the new one without a restart"
+		}
+	}
+	if err := chain[0].VerifyHostname(host); err != nil {
+		return dubious, fmt.Sprintf(`clients that check it refuse it: %v; Java's say "No subject alternative names"`, err),
+			"issue one with that host as its subjectAltName, or tell clients another host (advertised.listeners)"
+	}
+	const complaint = `"PKIX path building failed" or "certificate verify failed"`
+	issuer := chain[len(chain)-1].Issuer
+	switch _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: now}); {
+	case err == nil:
+		return well, "it is trusted and for " + host, ""
+	case roots == nil:
+		return well, fmt.Sprintf("it is for %s; clients have to trust %s, or they say %s (--tls-ca checks that)", host, issuer, complaint), ""
+	default:
+		return dubious, fmt.Sprintf("clients with the authorities of --tls-ca say %s: %v", complaint, err),
+			fmt.Sprintf("give clients the certificate of %s, or add it to the node's file if it is an intermediate one", issuer)
 	}
 }
 
