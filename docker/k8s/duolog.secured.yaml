@@ -1,12 +1,17 @@
 # Three nodes that are one cluster, for Kubernetes 1.28 or newer, which let nobody in without a login, and let nobody do anything without a rule:
 #
+#   openssl rand -base64 32 | kubectl create secret generic duolog --from-file=passwords.key=/dev/stdin
 #   kubectl apply -f docker/k8s/duolog.secured.yaml
-#   kubectl exec duolog-0 -- /duolog user add alice
+#   kubectl rollout status statefulset duolog
+#   kubectl exec duolog-0 -- /duolog user add alice --rocketmq
 #   kubectl exec duolog-0 -- /duolog acl add alice all 'topic:*'
 #   kubectl exec duolog-0 -- /duolog acl add alice read 'group:*'
 #
-# Kafka's clients in the cluster begin at the service duolog-bootstrap, port 9094, and log in by SCRAM, which sends no password. Whoever may run
-# commands in a pod administers the cluster, at a listener that nobody else reaches.
+# Clients in the cluster begin at the service duolog-bootstrap. Kafka's log in by SCRAM at port 9094, and RocketMQ's sign their requests and find the
+# name server at 9876; neither sends the password. The secret is the key that keeps passwords encrypted.
+#
+# Whoever may run commands in a pod manages users and rules, at a listener that nobody else reaches. Commands that ask other nodes, too, need a
+# user: --bootstrap duolog-bootstrap:9094 --login alice --login-password-file FILE.
 #
 # The nodes' own port, 9093, is open to them alone, if the cluster's network keeps to network policies. Connections are not encrypted:
 # docs/security.md#tls-for-clients and docs/cluster.md#tls-between-nodes say how to change that.
@@ -24,6 +29,10 @@ spec:
   selector: {app.kubernetes.io/name: duolog}
   ports:
     - {name: kafka, port: 9094}
+    - {name: namesrv, port: 9876}
+    - {name: rocketmq, port: 10911}
+    - {name: rocketmq-1, port: 10912}
+    - {name: rocketmq-2, port: 10913}
     - {name: controller, port: 9093}
 ---
 apiVersion: v1
@@ -35,6 +44,7 @@ spec:
   selector: {app.kubernetes.io/name: duolog}
   ports:
     - {name: kafka, port: 9094}
+    - {name: namesrv, port: 9876}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -46,7 +56,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: duolog}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 9094}]
+    - ports: [{port: 9094}, {port: 9876}, {port: 10911}, {port: 10912}, {port: 10913}]
     - ports: [{port: 9093}]
       from:
         - podSelector:
@@ -94,6 +104,7 @@ spec:
       containers:
         - name: duolog
           image: duolog:latest
+          imagePullPolicy: IfNotPresent # an image that was loaded into the cluster is in no registry
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -104,19 +115,29 @@ spec:
             - name: DUOLOG_CONTROLLER_QUORUM_VOTERS
               value: 0@duolog-0.duolog:9093,1@duolog-1.duolog:9093,2@duolog-2.duolog:9093
             - name: DUOLOG_LISTENERS
-              value: PLAINTEXT://127.0.0.1:9092,HTTP://127.0.0.1:8080,CLIENTS://:9094,CONTROLLER://:9093
+              value: PLAINTEXT://127.0.0.1:9092,HTTP://127.0.0.1:8080,CLIENTS://:9094,ROCKETMQ://:10911,NAMESRV://:9876,CONTROLLER://:9093
             - name: DUOLOG_ADVERTISED_LISTENERS
               value: >-
                 CLIENTS://$(POD_NAME).duolog.$(POD_NAMESPACE).svc:9094,
+                ROCKETMQ://$(POD_NAME).duolog.$(POD_NAMESPACE).svc:10911,
+                NAMESRV://$(POD_NAME).duolog.$(POD_NAMESPACE).svc:9876,
                 CONTROLLER://$(POD_NAME).duolog.$(POD_NAMESPACE).svc:9093
             - name: DUOLOG_LISTENER_SECURITY_PROTOCOL_MAP
               value: CLIENTS:SASL_PLAINTEXT
+            - name: DUOLOG_AUTHENTICATIONENABLED
+              value: "true"
+            - name: DUOLOG_ROCKETMQ_PASSWORD_KEY_FILE
+              value: /etc/duolog/passwords.key
             - name: DUOLOG_AUTHORIZER_CLASS_NAME
               value: org.apache.kafka.metadata.authorizer.StandardAuthorizer
             - name: DUOLOG_SUPER_USERS # who has not logged in, which is only possible inside of a pod
               value: User:ANONYMOUS
           ports:
             - {name: kafka, containerPort: 9094}
+            - {name: namesrv, containerPort: 9876}
+            - {name: rocketmq, containerPort: 10911}
+            - {name: rocketmq-1, containerPort: 10912}
+            - {name: rocketmq-2, containerPort: 10913}
             - {name: controller, containerPort: 9093}
           readinessProbe: # a node that fails ends by itself, so there is no other probe
             exec: {command: [/duolog, health]}
@@ -132,6 +153,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: key, mountPath: /etc/duolog, readOnly: true}
+      volumes:
+        - {name: key, secret: {secretName: duolog}}
   volumeClaimTemplates:
     - metadata:
         name: data

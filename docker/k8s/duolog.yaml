@@ -82,6 +82,7 @@ spec:
       containers:
         - name: duolog
           image: duolog:latest
+          imagePullPolicy: IfNotPresent # an image that was loaded into the cluster is in no registry
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -1,7 +1,8 @@
 // Package docker runs what docker/ holds for real: it starts a Docker engine of its own, with its data and its socket in a
 // temporary directory, builds the image, starts the compose file, and lets Kafka and RocketMQ clients produce and consume
 // once from this machine and once from a second container in the compose network, neither of them with any edit. Then it
-// kills the node and looks whether everything is still there. Last it starts the compose file of a cluster, kills one container, and
+// kills the node and looks whether everything is still there, and follows the head of the secured file.
+// Last it starts the compose file of a cluster, kills one container, and
 // lets clients go on with the other two; and the files in docker/kafka, until all of their containers are healthy.
 //
 // It needs root, iptables and Debian's docker.io and docker-compose, and installs them with apt-get where they lack. The

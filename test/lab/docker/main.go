@@ -41,7 +41,7 @@ func Run(ctx context.Context, args []string) error {
 		return nil
 	}
 	if err == nil {
-		fmt.Println("OK  clients inside and outside of the compose network, a node that was killed, a cluster that lost one, and Kafka's services")
+		fmt.Println("OK  clients inside and outside of the compose network, a node that was killed, a secured one, a cluster that lost one, and Kafka's services")
 	}
 	return err
 }
@@ -94,6 +94,7 @@ func run(ctx context.Context) error {
 		{"clients in a container", fromInside},
 		{"kill the node; it comes back with everything", killNode},
 		{"compose stop ends it cleanly", stopNode},
+		{"the secured node lets in users with rules", securedNode},
 		{"three nodes, until healthy", clusterUp},
 		{"clients of the cluster on this machine", clusterClients("-three")},
 		{"kill a container; the others go on", clusterKill},
