@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -24,6 +25,8 @@ import (
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/internal/authority"
 	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/ticks"
+	"github.com/duolog/duolog/test/harness/clients"
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
@@ -75,10 +78,14 @@ func TestSaramaByTLS(t *testing.T) {
 
 // TestLogins: each client logs in by each mechanism as a user of the cluster, and by no other password.
 func TestLogins(t *testing.T) {
-	const user, password, session = "alice", "pencil 世界", 2 * time.Second
+	const user, password = "alice", "pencil 世界"
+	const mechanisms = "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"
 	n := embedded.Open(t, broker.Options{
-		Listeners: []broker.Listener{{Name: "CLIENTS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1"}},
-		Logins:    broker.Logins{Mechanisms: "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN", Session: session},
+		Listeners: []broker.Listener{
+			{Name: "CLIENTS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1"},
+			{Name: "SESSIONS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1", OwnLogins: &broker.Logins{Mechanisms: mechanisms, Session: 4 * time.Second}},
+		},
+		Logins: broker.Logins{Mechanisms: mechanisms},
 	})
 	admin := kadm.NewClient(franz(t, n))
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
@@ -113,7 +120,7 @@ func TestLogins(t *testing.T) {
 				cfg.Net.SASL.Enable, cfg.Net.SASL.Mechanism, cfg.Net.SASL.Version = true, sarama.SASLMechanism(mechanism), version
 				cfg.Net.SASL.User, cfg.Net.SASL.Password, cfg.Metadata.Retry.Max = user, password, 0
 				cfg.ApiVersionsRequest = version != sarama.SASLHandshakeV0
-				cfg.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &scramClient{mechanism: mechanism} }
+				cfg.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &clients.SaramaSCRAM{Mechanism: mechanism} }
 				client, err := sarama.NewClient([]string{address}, cfg)
 				must.OK(t, err)
 				must.OK(t, client.Close())
@@ -127,23 +134,18 @@ func TestLogins(t *testing.T) {
 	}
 	t.Run("sessions", func(t *testing.T) { // franz-go logs in again by itself, on the connection that it has
 		t.Parallel()
-		var opened connections
-		c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.AllowAutoTopicCreation(),
-			kgo.WithHooks(&opened))
+		var logins renewals
+		c, err := kgo.NewClient(kgo.SeedBrokers(n.Address("SESSIONS")), kgo.WithHooks(&logins), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 		must.OK(t, err)
 		defer c.Close()
-		write := func() {
-			must.OK(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: "sessions", Value: []byte("x")}).FirstErr())
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer cancel()
+		for range ticks.Every(ctx, 100*time.Millisecond) { // a client that is too late gets a new connection, and the next session is waited for
+			if _, err = c.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest()); err == nil && logins.Load() > 1 {
+				return
+			}
 		}
-		write()
-		before, again := opened.Load(), time.NewTicker(100*time.Millisecond)
-		defer again.Stop()
-		for began := time.Now(); time.Since(began) < session+session/2; <-again.C {
-			write()
-		}
-		if now := opened.Load(); now != before {
-			t.Errorf("the client has opened %d connections after its first %d", now-before, before)
-		}
+		t.Errorf("no connection has outlived its first session: %v", err)
 	})
 	t.Run("without a login", func(t *testing.T) {
 		t.Parallel()
@@ -156,37 +158,16 @@ func TestLogins(t *testing.T) {
 	})
 }
 
-// connections counts what a client of franz-go opens.
-type connections struct{ atomic.Int32 }
+// renewals counts the logins on the newest connection of a client of franz-go.
+type renewals struct{ atomic.Int32 }
 
-func (c *connections) OnBrokerConnect(kgo.BrokerMetadata, time.Duration, net.Conn, error) { c.Add(1) }
-
-// scramClient is what sarama's users bring for SCRAM. franz-go's does here.
-type scramClient struct {
-	mechanism string
-	session   sasl.Session
-	first     []byte
-	done      bool
-}
-
-func (c *scramClient) Begin(user, password, _ string) (err error) {
-	m := scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
-	if c.mechanism == "SCRAM-SHA-512" {
-		m = scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+func (r *renewals) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	switch kmsg.Key(key) {
+	case kmsg.ApiVersions: // which begins a connection
+		r.Store(0)
+	case kmsg.SASLHandshake:
+		r.Add(1)
 	}
-	c.session, c.first, err = m.Authenticate(context.Background(), "")
-	return err
 }
 
-func (c *scramClient) Step(challenge string) (string, error) {
-	if c.first != nil {
-		first := c.first
-		c.first = nil
-		return string(first), nil
-	}
-	done, next, err := c.session.Challenge([]byte(challenge))
-	c.done = done
-	return string(next), err
-}
-
-func (c *scramClient) Done() bool { return c.done }
+func (r *renewals) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { r.Store(0) }

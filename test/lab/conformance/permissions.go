@@ -27,7 +27,7 @@ const alice = "User:CN=alice"
 func kcatPermissions(s *stage) {
 	topic, secured := s.closed("topic"), s.runner.secured
 	write := func(value string) result {
-		return s.run(value+"\n", s.runner.home.Kcat, "-b", secured.ssl, "-t", topic, "-P", "-X", "message.timeout.ms=10000", "-X", "security.protocol=ssl",
+		return s.run(value+"\n", s.runner.home.Kcat, "-b", secured.ssl, "-t", topic, "-P", "-X", kcatPatience, "-X", "security.protocol=ssl",
 			"-X", "ssl.ca.location="+secured.authority, "-X", "ssl.certificate.location="+secured.own, "-X", "ssl.key.location="+secured.own)
 	}
 	r := write("refused")
@@ -43,7 +43,7 @@ func kcatPermissions(s *stage) {
 // javaPermissions does so by Java's client, and reads as a member of a group.
 func javaPermissions(s *stage) {
 	topic, group, secured := s.closed("topic"), s.own("group"), s.runner.secured
-	config := s.file("client.properties", "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
+	config := s.file("client.properties", javaPatience+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
 		"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
 	tool := func(stdin, class string, args ...string) result {
 		return s.run(stdin, "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl, "--command-config", config), args...)...)

@@ -21,18 +21,17 @@ func quotasTool(s *stage) {
 	configs := func(args ...string) string {
 		return s.mustTool("kafka.admin.ConfigCommand", append(entity, args...)...)
 	}
-	write := func(bytes int) time.Duration {
+	// One record is more than a whole window allows, so the wait does not depend on how fast the client is.
+	write := func() time.Duration {
 		told := &waits{}
 		client := s.franz(kgo.ClientID(id), kgo.WithHooks(told), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
-		for range bytes / 100_000 {
-			s.check(client.ProduceSync(s.ctx, &kgo.Record{Value: make([]byte, 100_000)}).FirstErr(), "write")
-		}
+		s.check(client.ProduceSync(s.ctx, &kgo.Record{Value: make([]byte, 500_000)}).FirstErr(), "write")
 		return time.Duration(told.longest.Load())
 	}
-	s.equal("how long a client waits without a quota", write(500_000), time.Duration(0))
+	s.equal("how long a client waits without a quota", write(), time.Duration(0))
 	configs("--alter", "--add-config", "producer_byte_rate=20000,consumer_byte_rate=30000")
 	s.matches("the quota", configs("--describe"), "^Quota configs for client-id '"+id+"' are consumer_byte_rate=30000.0, producer_byte_rate=20000.0$")
-	s.equal("whether a client waits with one", write(500_000) > 0, true)
+	s.equal("whether a client waits with one", write() > 0, true)
 	s.holds("what is no quota", s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "odd=1")...).all(), "odd")
 	configs("--alter", "--delete-config", "producer_byte_rate,consumer_byte_rate")
 	s.lacks("nothing", configs("--describe"), "byte_rate")

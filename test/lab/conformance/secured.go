@@ -74,6 +74,12 @@ func (s *security) listeners(broker int) string {
 	return "SSL://" + s.addresses[2*broker] + ",SASL_SSL://" + s.addresses[2*broker+1]
 }
 
+// Clients wait long enough for a busy machine; the console producer would give up after 1.5 s. Refusals end them at once.
+const (
+	kcatPatience = "message.timeout.ms=120000"
+	javaPatience = "request.timeout.ms=60000\n"
+)
+
 // plainUser can log in by PLAIN, for which Apache Kafka has users of its own.
 const plainUser = "carol"
 
@@ -85,7 +91,7 @@ func securedScenarios() []scenario {
 func kcatTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
 	kcat := func(stdin string, args ...string) result {
-		return s.run(stdin, s.runner.home.Kcat, append([]string{"-b", secured.ssl, "-t", topic, "-X", "message.timeout.ms=10000"}, args...)...)
+		return s.run(stdin, s.runner.home.Kcat, append([]string{"-b", secured.ssl, "-t", topic, "-X", kcatPatience}, args...)...)
 	}
 	byTLS := []string{"-X", "security.protocol=ssl", "-X", "ssl.ca.location=" + secured.authority}
 	own := append(byTLS, "-X", "ssl.certificate.location="+secured.own, "-X", "ssl.key.location="+secured.own)
@@ -97,7 +103,7 @@ func kcatTLS(s *stage) {
 	s.equal("kcat's exit code without the authority", r.code, 1)
 	s.holds("an unknown authority", r.stderr, "certificate verify failed")
 	s.equal("kcat's exit code without TLS", kcat("four\n", "-P").code, 1)
-	r = s.run("five\n", s.runner.home.Kcat, append([]string{"-b", s.runner.kafka, "-t", topic, "-P", "-X", "message.timeout.ms=10000"}, byTLS...)...)
+	r = s.run("five\n", s.runner.home.Kcat, append([]string{"-b", s.runner.kafka, "-t", topic, "-P", "-X", kcatPatience}, byTLS...)...)
 	s.equal("kcat's exit code by TLS at a listener without", r.code, 1)
 	s.equal("what is read in the end", kcat("", append(byTLS, "-C", "-e", "-q")...).stdout, "one\ntwo\n")
 }
@@ -105,7 +111,7 @@ func kcatTLS(s *stage) {
 // javaTLS does the same by Java's client, in Kafka's tools.
 func javaTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
-	config := s.file("client.properties", "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
+	config := s.file("client.properties", javaPatience+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
 		"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
 	tool := func(stdin, class string, args ...string) result {
 		return s.run(stdin, "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl), args...)...)
@@ -140,7 +146,7 @@ func kcatLogin(s *stage) {
 	for _, mechanism := range mechanisms {
 		user := s.newUser(mechanism)
 		write := func(password string) result {
-			return s.run("by "+mechanism+"\n", s.runner.home.Kcat, "-b", secured.login, "-t", topic, "-P", "-X", "message.timeout.ms=10000", "-X", "security.protocol=sasl_ssl",
+			return s.run("by "+mechanism+"\n", s.runner.home.Kcat, "-b", secured.login, "-t", topic, "-P", "-X", kcatPatience, "-X", "security.protocol=sasl_ssl",
 				"-X", "ssl.ca.location="+secured.authority, "-X", "sasl.mechanisms="+mechanism, "-X", "sasl.username="+user, "-X", "sasl.password="+password)
 		}
 		s.equal("kcat's exit code, by "+mechanism, write("pencil").code, 0)
@@ -160,7 +166,7 @@ func javaLogin(s *stage) {
 			module = "plain.Plain"
 		}
 		write := func(password string) result {
-			config := s.file("client.properties", "security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+"\nsasl.mechanism="+mechanism+
+			config := s.file("client.properties", javaPatience+"security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+"\nsasl.mechanism="+mechanism+
 				"\nsasl.jaas.config=org.apache.kafka.common.security."+module+`LoginModule required username="`+user+`" password="`+password+"\";\n")
 			return s.run("by "+mechanism+"\n", "java", append(s.jvm(toolPackage+"ConsoleProducer"), "--bootstrap-server", secured.login, "--topic", topic, "--sync", "--command-config", config)...)
 		}

@@ -85,7 +85,7 @@ func judgeSigned(ctx context.Context, r *runner, o options) error {
 	return n.Stop()
 }
 
-// signed sends as a user who may not, who has another password, and who may, and consumes then.
+// signed sends as a user who may not and who may, and consumes then. Package access tries other passwords.
 func (s *stage) signed(c rocketClient) {
 	topic, user := s.rocketName("topic"), strings.ReplaceAll(s.rocketName("user"), "-", "")
 	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "1", "-w", "1")
@@ -95,7 +95,6 @@ func (s *stage) signed(c rocketClient) {
 	}
 	allow("Topic:"+topic, "Get")
 	s.equal("what may not be sent", s.sendSigned(c, topic, user, "12345678"), "code 16")
-	s.equal("whether another secret is taken", s.sendSigned(c, topic, user, "87654321") == "SEND_OK", false)
 	allow("Topic:"+topic, "Pub,Sub,Get")
 	allow("Group:"+s.rocketName("group"), "Sub")
 	s.equal("what may be sent", s.sendSigned(c, topic, user, "12345678"), "SEND_OK")
