@@ -59,6 +59,10 @@ conformance-peers: build ## the same scenarios against Apache Kafka and RocketMQ
 	$(GO) run ./test/lab differential -binary $(BIN)
 	$(GO) run ./test/lab differential -binary $(BIN) -permissions
 
+access-test: build ## nine clients try every listener and mechanism with right, wrong, expired and missing credentials; the originals' answers judge
+	$(GO) run ./test/lab access -binary $(BIN) $(ACCESSFLAGS)
+	$(GO) run ./test/lab conformance -binary $(BIN) -signed
+
 client-suites: build ## the tests that the authors of franz-go, sarama and librdkafka wrote for their clients, against clusters; librdkafka's need a C++ compiler
 	$(GO) run ./test/lab suites -binary $(BIN) $(SUITESFLAGS)
 

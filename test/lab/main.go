@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 
+	"github.com/duolog/duolog/test/lab/access"
 	"github.com/duolog/duolog/test/lab/bench"
 	"github.com/duolog/duolog/test/lab/conformance"
 	"github.com/duolog/duolog/test/lab/demo"
@@ -31,6 +32,7 @@ var commands = []struct {
 	{"conformance", "clients that others wrote judge a broker", conformance.Run},
 	{"ecosystem", "programs of Kafka's world that need compacted topics judge a broker", conformance.RunEcosystem},
 	{"differential", "where our answers differ from Apache Kafka's, field by field", differential.Run},
+	{"access", "every listener, mechanism and kind of credentials, compared with the originals' answers", access.Run},
 	{"suites", "the tests that authors of Kafka clients wrote for these", suites.Run},
 	{"demo", "clients of both protocols share one log, every record counted", demo.Run},
 	{"examples", "every program in examples/ against a node", runExamples},

@@ -128,8 +128,8 @@ func rocketmqFlags(home *clients.Home, dir, class, conf string) []string {
 	return append(flags, "-cp", home.RocketMQ+"/*", class, "-c", filepath.Join(dir, conf))
 }
 
-// StartProxy runs RocketMQ's proxy, which serves gRPC clients. Its ports take no address.
-func StartProxy(ctx context.Context, home *clients.Home, dir string, r *RocketMQ) (*Process, error) {
+// StartProxy runs RocketMQ's proxy, which serves gRPC clients. Its ports take no address. Settings are further members of its configuration, in JSON.
+func StartProxy(ctx context.Context, home *clients.Home, dir string, r *RocketMQ, settings ...string) (*Process, error) {
 	dir = filepath.Join(dir, "rocketmq")
 	var ports [2]int
 	for i := range ports {
@@ -138,7 +138,8 @@ func StartProxy(ctx context.Context, home *clients.Home, dir string, r *RocketMQ
 			return nil, err
 		}
 	}
-	conf := fmt.Sprintf(`{"rocketMQClusterName":"DefaultCluster","grpcServerPort":%d,"remotingListenPort":%d}`, ports[0], ports[1])
+	own := fmt.Sprintf(`"rocketMQClusterName":"DefaultCluster","grpcServerPort":%d,"remotingListenPort":%d`, ports[0], ports[1])
+	conf := "{" + strings.Join(append([]string{own}, settings...), ",") + "}"
 	if err := os.WriteFile(filepath.Join(dir, "proxy.json"), []byte(conf), 0o644); err != nil {
 		return nil, err
 	}

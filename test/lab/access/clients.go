@@ -1,0 +1,112 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/duolog/duolog/protocol/remoting"
+)
+
+// A way leads into a broker.
+type way struct{ listener, mechanism string }
+
+var saslMechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", oauthBearer}
+
+// A writer makes tries, and returns the broker's code for each: 0 for success, or noCode.
+type writer func(ctx context.Context, tries []try) ([]int, error)
+
+const noCode = -1
+
+type client struct {
+	name  string
+	ways  []way
+	names func(code int) string
+	write writer
+}
+
+func (c *client) outcome(code int) string {
+	switch code {
+	case 0:
+		return stored
+	case noCode:
+		return cutOff
+	}
+	return c.names(code)
+}
+
+func (l *lab) clients() []client {
+	kafka := []way{{"SSL", certificate}}
+	for _, m := range saslMechanisms {
+		kafka = append(kafka, way{"SASL_PLAINTEXT", m}, way{"SASL_SSL", m})
+	}
+	signed := func(listener string) []way { return []way{{listener, "signature"}, {listener + "+TLS", "signature"}} }
+	ofKafka := func(code int) string { return kerr.TypedErrorForCode(int16(code)).Message }
+	ofRemoting := func(code int) string { return remoting.ResponseCode(code).String() }
+	ofGRPC := func(code int) string { return v2.Code(code).String() }
+	return []client{
+		{"franz-go", kafka, ofKafka, inProcess(l.franz)},
+		{"sarama", kafka, ofKafka, inProcess(l.sarama)},
+		{"librdkafka", kafka, ofKafka, l.program(l.home.Python, folder+"programs/write.py")},
+		{"kafkajs", kafka, ofKafka, l.program("node", folder+"programs/write.js")},
+		{"java", kafka, ofKafka, l.java(l.home.Kafka, "KafkaWrite.java")},
+		{"rocketmq-go", signed("remoting"), ofRemoting, inProcess(rocketGo)},
+		{"rocketmq-java-4.9", signed("remoting"), ofRemoting, l.java(l.home.RocketMQ4, "RemotingWrite.java")},
+		{"rocketmq-java-5", signed("remoting"), ofRemoting, l.java(l.home.RocketMQ5, "RemotingWrite.java")},
+		{"rocketmq-grpc-java", signed("gRPC"), ofGRPC, l.java(l.home.RocketMQGRPC, "GrpcWrite.java")},
+	}
+}
+
+// atOnce is how many tries a client makes at a time.
+const atOnce = 12
+
+func inProcess(write func(context.Context, try) (int, error)) writer {
+	return func(ctx context.Context, tries []try) ([]int, error) {
+		codes := make([]int, len(tries))
+		var g errgroup.Group
+		g.SetLimit(atOnce)
+		for i, t := range tries {
+			g.Go(func() (err error) {
+				codes[i], err = write(ctx, t)
+				return err
+			})
+		}
+		return codes, g.Wait()
+	}
+}
+
+func (l *lab) java(jars, source string) writer {
+	return l.program("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.home="+l.dir, "-Dlog4j2.level=OFF", "-cp", jars+"/*", folder+"programs/"+source)
+}
+
+// program runs one that gets the user and the authority's file as arguments, reads a try from each line, and writes "= CODE" for each.
+func (l *lab) program(name string, args ...string) writer {
+	return func(ctx context.Context, tries []try) (codes []int, err error) {
+		var lines, complaints strings.Builder
+		for _, t := range tries {
+			fmt.Fprintln(&lines, t)
+		}
+		cmd := exec.CommandContext(ctx, name, append(args, user, l.secrets.authority)...)
+		cmd.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(l.home.Node, "node_modules"))
+		cmd.Stdin, cmd.Stderr = strings.NewReader(lines.String()), &complaints
+		out, err := cmd.Output()
+		for line := range strings.Lines(string(out)) {
+			text, marked := strings.CutPrefix(strings.TrimSpace(line), "= ")
+			if code, err := strconv.Atoi(text); marked && err == nil {
+				codes = append(codes, code)
+			}
+		}
+		if err != nil || len(codes) != len(tries) {
+			return nil, fmt.Errorf("%d answers to %d tries, %v:\n%s", len(codes), len(tries), cmd.ProcessState, &complaints)
+		}
+		return codes, nil
+	}
+}

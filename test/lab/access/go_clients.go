@@ -1,0 +1,143 @@
+package access
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"os"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/apache/rocketmq-client-go/v2/admin"
+	rocketerrors "github.com/apache/rocketmq-client-go/v2/errors"
+	"github.com/apache/rocketmq-client-go/v2/primitive"
+	"github.com/apache/rocketmq-client-go/v2/producer"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/test/harness/clients"
+)
+
+// tlsOf is nil for a try without TLS.
+func (l *lab) tlsOf(t try) (*tls.Config, error) {
+	if !t.tls() {
+		return nil, nil
+	}
+	trusted, err := os.ReadFile(l.secrets.authority)
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(trusted)
+	if t.mechanism != certificate || t.secret == "" || err != nil {
+		return config, err
+	}
+	own, err := tls.LoadX509KeyPair(t.secret, t.secret)
+	config.Certificates = []tls.Certificate{own}
+	return config, err
+}
+
+func (t try) logsIn() bool { return t.mechanism != certificate && t.secret != "" }
+
+func (l *lab) franz(ctx context.Context, t try) (int, error) {
+	secured, err := l.tlsOf(t)
+	if err != nil {
+		return 0, err
+	}
+	options := []kgo.Opt{kgo.SeedBrokers(t.address), kgo.DialTLSConfig(secured), kgo.DialTimeout(time.Minute), kgo.RequestTimeoutOverhead(time.Minute), kgo.UnknownTopicRetries(0)}
+	if t.logsIn() {
+		salted := scram.Auth{User: user, Pass: t.secret}
+		options = append(options, kgo.SASL(map[string]sasl.Mechanism{
+			"PLAIN": plain.Auth{User: user, Pass: t.secret}.AsMechanism(), oauthBearer: oauth.Auth{Token: t.secret}.AsMechanism(),
+			"SCRAM-SHA-256": salted.AsSha256Mechanism(), "SCRAM-SHA-512": salted.AsSha512Mechanism(),
+		}[t.mechanism]))
+	}
+	c, err := kgo.NewClient(options...)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	if err = c.Ping(ctx); err == nil {
+		err = c.ProduceSync(ctx, &kgo.Record{Topic: t.topic, Value: []byte(t.row())}).FirstErr()
+	}
+	return codeOf(err), nil
+}
+
+// bearer is a token for sarama.
+type bearer string
+
+func (b bearer) Token() (*sarama.AccessToken, error) {
+	return &sarama.AccessToken{Token: string(b)}, nil
+}
+
+func (l *lab) sarama(_ context.Context, t try) (code int, err error) {
+	cfg := sarama.NewConfig()
+	cfg.Producer.Return.Successes, cfg.Producer.Retry.Max, cfg.Metadata.Retry.Max, cfg.Net.TLS.Enable = true, 0, 0, t.tls()
+	if cfg.Net.TLS.Config, err = l.tlsOf(t); err != nil {
+		return 0, err
+	}
+	if login := &cfg.Net.SASL; t.logsIn() {
+		login.Enable, login.Mechanism, login.User, login.Password, login.TokenProvider = true, sarama.SASLMechanism(t.mechanism), user, t.secret, bearer(t.secret)
+		login.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &clients.SaramaSCRAM{Mechanism: t.mechanism} }
+	}
+	p, err := sarama.NewSyncProducer([]string{t.address}, cfg)
+	if err != nil {
+		return codeOf(err), nil
+	}
+	_, _, err = p.SendMessage(&sarama.ProducerMessage{Topic: t.topic, Value: sarama.StringEncoder(t.row())})
+	return codeOf(err), p.Close()
+}
+
+// rocketGo asks for the route first: a send hides why it has got none.
+func rocketGo(ctx context.Context, t try) (int, error) {
+	var as primitive.Credentials
+	if t.logsIn() {
+		as = primitive.Credentials{AccessKey: user, SecretKey: t.secret}
+	}
+	a, err := admin.NewAdmin(admin.WithResolver(primitive.NewPassthroughResolver([]string{t.address})), admin.WithCredentials(as), admin.WithTls(t.tls()))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = a.Close() }() // it was only asked
+	if _, err := a.FetchPublishMessageQueues(ctx, t.topic); err != nil {
+		return codeOf(err), nil
+	}
+	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{t.address}), producer.WithInstanceName(t.row()+t.topic), producer.WithRetry(0),
+		producer.WithSendMsgTimeout(time.Minute), producer.WithCredentials(as), producer.WithTls(t.tls()))
+	if err == nil {
+		err = p.Start()
+	}
+	if err != nil {
+		return 0, err
+	}
+	_, err = p.SendSync(ctx, primitive.NewMessage(t.topic, []byte(t.row())))
+	return codeOf(err), p.Shutdown()
+}
+
+var remotingCode = regexp.MustCompile(`(?i)code: ?(\d+)`)
+
+// codeOf finds the broker's code in an error of any of the three.
+func codeOf(err error) int {
+	if err == nil {
+		return 0
+	}
+	if known, ok := errors.AsType[*kerr.Error](err); ok {
+		return int(known.Code)
+	}
+	if known, ok := errors.AsType[sarama.KError](err); ok {
+		return int(known)
+	}
+	if errors.Is(err, rocketerrors.ErrTopicNotExist) {
+		return int(remoting.TopicNotExist)
+	}
+	if found := remotingCode.FindStringSubmatch(err.Error()); found != nil {
+		code, _ := strconv.Atoi(found[1]) // digits
+		return code
+	}
+	return noCode
+}
