@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -22,7 +23,9 @@ import (
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/quota"
 	"github.com/duolog/duolog/protocol/kafka"
+	"github.com/duolog/duolog/rocketcore/message"
 )
 
 // openGuarded is a node on which only User:root may do everything.
@@ -340,4 +343,29 @@ func TestDelegationTokensAreDisabled(t *testing.T) {
 	if r.ErrorCode != kerr.DelegationTokenAuthDisabled.Code || r.PrincipalName != "alice" {
 		t.Errorf("%+v", r)
 	}
+}
+
+// TestShareSessionsGoByRulesAndQuotas: also for the partitions that a request does not name.
+func TestShareSessionsGoByRulesAndQuotas(t *testing.T) {
+	a, limits := authorizer.New(authorizer.Options{}), stoppedLimits()
+	d := openNode(t, Options{Authorizer: a, Quotas: limits, Lending: &lender{}})
+	s := &sharer{t: t, c: d.as(t, "User:alice"), topic: d.node.create("orders", 1)}
+	fetch := func(epoch int32, want string) {
+		t.Helper()
+		if got := s.fetch("a", epoch, "", nil); got != want {
+			t.Fatalf("fetch %d: %q, want %q", epoch, got, want)
+		}
+	}
+	fetch(0, "")
+	mustProduce(t, s.c, s.topic, 0, aBatchNow(message.BuildOptions{}, "paid"))
+	d.node.decide(&controller.AlterQuotas{Changes: []controller.QuotaChange{
+		{Entity: image.QuotaEntity{User: image.QuotaOf("alice")}, Limits: []controller.LimitChange{{Name: controller.ConsumerByteRate, Value: 100}}},
+	}})
+	fetch(1, "0-0×1")
+	if limits.Take(d.node.Image(), quota.Client{User: "alice"}, controller.ConsumerByteRate, 1000) == 0 { // a window's worth, which is free
+		t.Error("the record does not count for the quota")
+	}
+	d.allow("alice Read Group billing")
+	a.Configure(authorizer.Settings{On: true})
+	fetch(2, fmt.Sprint("!", topicRefused))
 }

@@ -60,14 +60,7 @@ func startCluster(ctx context.Context, t *testing.T) *cluster {
 	nodes, err := node.StartCluster(ctx, node.Options{DataDir: t.TempDir()}, members)
 	must.OK(t, err)
 	c := &cluster{t: t, nodes: nodes}
-	t.Cleanup(func() {
-		for _, n := range c.nodes {
-			n.Kill()
-			if t.Failed() {
-				t.Log(n.Log())
-			}
-		}
-	})
+	t.Cleanup(c.kill)
 	of := func(address func(*node.Node) string) (all []string) {
 		for _, n := range nodes {
 			all = append(all, address(n))
@@ -83,6 +76,15 @@ func startCluster(ctx context.Context, t *testing.T) *cluster {
 	must.OK(t, err)
 	c.flows(ctx)
 	return c
+}
+
+func (c *cluster) kill() {
+	for _, n := range c.nodes {
+		n.Kill()
+		if c.t.Failed() {
+			c.t.Log(n.Log())
+		}
+	}
 }
 
 // flows waits until every queue has been written to once more.
@@ -172,7 +174,8 @@ func TestAnOpenClusterIsClosed(t *testing.T) {
 	roots.AppendCertsFromPEM([]byte(ca.PEM))
 	write := func(user, password string) error {
 		client, err := kgo.NewClient(kgo.SeedBrokers(secured...), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.AllowAutoTopicCreation(),
-			kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.RetryTimeout(0), kgo.DisableIdempotentWrite())
+			kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.RetryTimeout(0), kgo.DisableIdempotentWrite(),
+			kgo.UnknownTopicRetries(-1)) // the topic is made when the restarted nodes have heard of each other
 		must.OK(t, err)
 		defer client.Close()
 		if err := client.Ping(ctx); err != nil {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,8 +25,6 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/internal/must"
-	"github.com/duolog/duolog/protocol/remoting"
-	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
@@ -234,15 +231,7 @@ func TestGRPCSignatures(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
 	n, to := grpcNode(t, broker.Options{DataDir: t.TempDir(), Signatures: broker.Signatures{Required: true, KeyFile: key}})
-	c, err := client.DialKafka(t.Context(), func(ctx context.Context, address string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
-	}, n.Kafka)
-	must.OK(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	user := remoting.NewRequest(remoting.AuthCreateUser).Field("username", "shop")
-	user.Body = remoting.EncodeBody(remoting.AccessUser{Name: "shop", Password: "pencil"})
-	_, err = c.Ask(t.Context(), user)
-	must.OK(t, err)
+	addSigner(t, n.Kafka, "shop", "pencil")
 	for secret, served := range map[string]bool{"pencil": true, "pen": false, "": false} {
 		signing := *to
 		signing.Credentials = &credentials.SessionCredentials{AccessKey: "shop", AccessSecret: secret}
