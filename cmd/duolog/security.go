@@ -22,6 +22,7 @@ type securityFlags struct {
 	on, anyone                    bool
 	authorities, certificate, key string
 	login, passwordFile           string
+	password                      string // once it is read: the file may be a pipe
 	mechanism                     string
 }
 
@@ -45,12 +46,13 @@ func (s *securityFlags) security() (*admin.Security, error) {
 		return nil, fmt.Errorf("%w: --login needs the password: --login-password-file FILE", errUsage)
 	case !slices.Contains(admin.Mechanisms(), security.Mechanism):
 		return nil, fmt.Errorf("%w: --login-mechanism is %q, allowed is %s", errUsage, s.mechanism, strings.Join(admin.Mechanisms(), ", "))
-	default:
+	case s.password == "":
 		var err error
-		if security.Password, err = readPassword(strings.NewReader(""), s.passwordFile); err != nil {
+		if s.password, err = readPassword(strings.NewReader(""), "--login-password-file", s.passwordFile); err != nil {
 			return nil, err
 		}
 	}
+	security.Password = s.password
 	if !s.on && !s.anyone && s.authorities+s.certificate+s.key == "" {
 		return security, nil
 	}

@@ -59,7 +59,7 @@ rocketmq.password.key.file.`,
 			password := rand.Text()
 			if file != "" {
 				var err error
-				if password, err = readPassword(cmd.InOrStdin(), file); err != nil {
+				if password, err = readPassword(cmd.InOrStdin(), "--password-file", file); err != nil {
 					return err
 				}
 			} else {
@@ -95,23 +95,23 @@ rocketmq.password.key.file.`,
 const maxPasswordBytes = 4 << 10
 
 // readPassword takes the first line of a file.
-func readPassword(stdin io.Reader, file string) (string, error) {
+func readPassword(stdin io.Reader, flag, file string) (string, error) {
 	from := stdin
 	if file != "-" {
 		opened, err := os.Open(file)
 		if err != nil {
-			return "", fmt.Errorf("--password-file: %w", err)
+			return "", fmt.Errorf("%s: %w", flag, err)
 		}
 		defer opened.Close()
 		from = opened
 	}
 	line, err := bufio.NewReader(io.LimitReader(from, maxPasswordBytes+1)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("--password-file: %w", err)
+		return "", fmt.Errorf("%s: %w", flag, err)
 	}
 	password := strings.TrimRight(line, "\r\n")
 	if password == "" || len(password) > maxPasswordBytes {
-		return "", fmt.Errorf("%w: the first line of --password-file is no password: it has %d bytes, must be from 1 to %d", errUsage, len(password), maxPasswordBytes)
+		return "", fmt.Errorf("%w: the first line of %s is no password: it has %d bytes, must be from 1 to %d", errUsage, flag, len(password), maxPasswordBytes)
 	}
 	return password, nil
 }

@@ -77,3 +77,14 @@ func TestUsersComeAndGo(t *testing.T) {
 		t.Errorf("the bytes are shown: %s", alter)
 	}
 }
+
+// A password may come from a pipe, and verbs connect more than once.
+func TestThePasswordIsReadOnce(t *testing.T) {
+	s := securityFlags{login: "alice", mechanism: "PLAIN", passwordFile: filepath.Join(t.TempDir(), "password")}
+	for _, content := range []string{"pencil", ""} {
+		must.OK(t, os.WriteFile(s.passwordFile, []byte(content), 0o600))
+		if got, err := s.security(); err != nil || got.Password != "pencil" {
+			t.Fatal(got, err)
+		}
+	}
+}
