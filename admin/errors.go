@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -53,7 +54,8 @@ func Kind(err error) error {
 			return k.kind
 		}
 	}
-	if leaderless(silent(err)) {
+	// RocketMQ has no code of its own for a shard without a majority.
+	if leaderless(silent(err)) || refusedWith(err, remoting.SystemError) && strings.Contains(err.Error(), "in-sync replicas not enough") {
 		return ErrUnavailable
 	}
 	return nil

@@ -67,8 +67,11 @@ func (c *Client) Transactions(ctx context.Context, ids ...string) ([]Transaction
 }
 
 // OpenTransactions lists those that are under way.
-func (c *Client) OpenTransactions(ctx context.Context) ([]Transaction, error) {
-	all, err := c.Transactions(ctx)
+func (c *Client) OpenTransactions(ctx context.Context) (all []Transaction, err error) {
+	err = whileLeadersChange(ctx, electionTimeout, func() error {
+		all, err = c.Transactions(ctx)
+		return err
+	})
 	return slices.DeleteFunc(all, func(t Transaction) bool { return !t.UnderWay() }), err
 }
 
