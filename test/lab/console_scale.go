@@ -162,13 +162,15 @@ func (s *scale) timePages(ctx context.Context) (slow error) {
 		if err != nil {
 			return err
 		}
-		_ = changed.Body.Close() // it is empty
+		_ = changed.Body.Close()  // it is empty
+		before, _ := s.node.CPU() // 0 where the system does not tell
 		began := time.Now()
 		if err := s.load(ctx, page); err != nil {
 			return err
 		}
 		took := time.Since(began)
-		if fmt.Printf("%6d ms  %s\n", took.Milliseconds(), page); took > pageLimit {
+		after, _ := s.node.CPU()
+		if fmt.Printf("%6d ms %5d ms of the node's CPU  %s\n", took.Milliseconds(), (after - before).Milliseconds(), page); took > pageLimit {
 			slow = errors.Join(slow, fmt.Errorf("%s took more than %v", page, pageLimit))
 		}
 	}
