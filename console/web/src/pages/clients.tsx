@@ -1,7 +1,7 @@
 import { api, call, type Schema } from '../api/client'
 import { useQuery } from '../api/hooks'
 import { cli, curl, url, userName } from '../command'
-import { age, none } from '../format'
+import { age } from '../format'
 import { t } from '../i18n'
 import { ActionButton } from '../ui/action'
 import { DialogButton } from '../ui/dialog'
@@ -31,10 +31,22 @@ export function ClientsPage() {
             label: t('Client'),
             kind: 'name',
             sort: 'name',
-            cell: (client) => <Stacked note={`${client.software} ${client.version}`.trim()}>{client.clientId || none}</Stacked>,
+            cell: (client) => (
+              <Stacked note={`${client.software} ${client.version}`.trim()}>
+                {client.clientId || <span class="muted">{t('Unnamed')}</span>}
+              </Stacked>
+            ),
           },
           { label: t('Protocol'), cell: (client) => <Protocol name={client.protocol} /> },
-          { label: t('Address'), sort: 'address', cell: (client) => <code>{client.address}</code> },
+          {
+            label: t('Address'),
+            sort: 'address',
+            cell: (client) => (
+              <Stacked note={`→ ${client.listener}`}>
+                <code>{client.address}</code>
+              </Stacked>
+            ),
+          },
           { label: t('User'), cell: (client) => userName(client.principal) },
           { label: t('Node'), kind: 'number', cell: (client) => client.node },
           { label: t('Connected for'), kind: 'number', sort: 'since', cell: (client) => age(client.since) },

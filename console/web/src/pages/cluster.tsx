@@ -194,7 +194,7 @@ function Quorum({ leader, epoch, voters, observers }: Schema['Quorum']) {
                 <Badge>{voters.includes(member) ? t('Voter') : t('Observer')}</Badge>
               ),
           },
-          { label: t('Lag'), kind: 'number', cell: (member) => known(member.lag) },
+          { label: t('Entries behind'), kind: 'number', cell: (member) => known(member.lag) },
         ]}
         actions={(member) => members.length > 1 && <VoterAction id={member.id} votes={voters.includes(member)} />}
       />

@@ -22,7 +22,7 @@ export function DelayedPage() {
   const list = useQuery((signal) => call(api.GET('/delayed', { params: { query }, signal })), [query], { poll: !query.key })
   return (
     <Page title={t('Delayed messages')} actions={topic && <DeliverAll topic={topic} />}>
-      <DueChart topic={topic} lastDue={list.data?.delayed.at(-1)?.due} />
+      {list.data && list.data.pending > 0 && <DueChart topic={topic} lastDue={list.data.delayed.at(-1)?.due} />}
       <Pending topic={topic} list={list} />
     </Page>
   )

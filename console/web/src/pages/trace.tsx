@@ -73,13 +73,13 @@ function Story({ message, steps, groups = [] }: Schema['Story']) {
   return (
     <Card title={message ? t('Message in {topic}', { topic: message.topic }) : t('Known only from client traces')} actions={links}>
       <div class="columns padded">
-        <ol class="timeline">
-          {steps.map((step, i) => (
-            <Step key={i} {...step} />
-          ))}
-        </ol>
         <div class="stack">
-          {message && <Body message={message} />}
+          <ol class="timeline">
+            {steps.map((step, i) => (
+              <Step key={i} {...step} />
+            ))}
+          </ol>
+
           {groups.length > 0 && (
             <div>
               <h3>{t('Groups')}</h3>
@@ -87,6 +87,7 @@ function Story({ message, steps, groups = [] }: Schema['Story']) {
             </div>
           )}
         </div>
+        {message && <Body message={message} />}
       </div>
     </Card>
   )

@@ -11,7 +11,7 @@ import { Card } from './layout'
 import { CheckboxFilter, NoMatch, SearchFilter } from './list'
 import { Loaded } from './status'
 import { Table } from './table'
-import { Badge, Stacked } from './values'
+import { Badge } from './values'
 
 type Config = Schema['Config']
 
@@ -59,17 +59,7 @@ export function Configs({ query, ...target }: Target & { query: Query<Config[]> 
               {
                 label: t('Name'),
                 kind: 'name',
-                cell: (config) => (
-                  <Stacked
-                    note={
-                      <span class="prose" lang="en">
-                        {config.documentation}
-                      </span>
-                    }
-                  >
-                    {config.name}
-                  </Stacked>
-                ),
+                cell: (config) => <ConfigName {...config} />,
               },
               {
                 label: t('Value'),
@@ -86,6 +76,16 @@ export function Configs({ query, ...target }: Target & { query: Query<Config[]> 
         )}
       </Loaded>
     </Card>
+  )
+}
+
+function ConfigName({ name, documentation }: Config) {
+  if (!documentation) return name
+  return (
+    <details>
+      <summary>{name}</summary>
+      <small lang="en">{documentation}</small>
+    </details>
   )
 }
 

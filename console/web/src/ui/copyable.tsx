@@ -2,6 +2,9 @@ import { useRef, useState } from 'preact/hooks'
 import { t } from '../i18n'
 import { IconButton } from './icon'
 
+/** A line must not break between the hyphens of a flag. */
+const flag = /(?<= )(--[a-z-]{2,20})/
+
 /** Copyable shows a command line, or other text that people take elsewhere. */
 export function Copyable({ text }: { text: string }) {
   const code = useRef<HTMLElement>(null)
@@ -14,7 +17,7 @@ export function Copyable({ text }: { text: string }) {
   return (
     <div class="copyable">
       <code ref={code} tabIndex={0}>
-        {text}
+        {text.split(flag).map((part, i) => (i % 2 ? <span class="flag">{part}</span> : part))}
       </code>
       <IconButton icon={copied === text ? 'check' : 'copy'} label={copied === text ? t('Copied') : t('Copy')} onClick={copy} />
     </div>

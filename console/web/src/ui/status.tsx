@@ -40,7 +40,10 @@ export function Failure({ error }: { error?: Error }) {
   return (
     error && (
       <Notice tone="bad">
-        <strong>{headline(error)}</strong> {error.message}
+        <strong>{headline(error)}</strong>
+        <p>
+          {error instanceof ApiError && error.code === 'login_failed' ? t('Check the user and the password, or the token.') : error.message}
+        </p>
       </Notice>
     )
   )

@@ -10,7 +10,7 @@ import { messagePath, type Place } from './place'
 
 /** These properties describe one delivery of the original. A copy with them would be delayed again, or dropped as a duplicate. */
 const systemProperty =
-  /^(KEYS|TAGS|UNIQ_KEY|WAIT|DELAY|CLUSTER|PGROUP|TRAN_MSG|ORIGIN_MESSAGE_ID|RETRY_TOPIC|(MAX_)?RECONSUME_TIMES?|(MIN|MAX)_OFFSET|(TIMER|REAL|DLQ|TRANSACTION)_.*|__STARTDELIVERTIME)$/
+  /^(KEYS|TAGS|UNIQ_KEY|WAIT|DELAY|CLUSTER|MSG_REGION|TRACE_ON|PGROUP|TRAN_MSG|ORIGIN_MESSAGE_ID|RETRY_TOPIC|(MAX_)?RECONSUME_TIMES?|(MIN|MAX)_OFFSET|(TIMER|REAL|DLQ|TRANSACTION)_.*|__STARTDELIVERTIME)$/
 
 const stored = ({ partition, offset }: Schema['Sent']) =>
   toast(t('Stored in partition {partition} at offset {offset}.', { partition, offset }))

@@ -50,11 +50,16 @@ export function TopicsPage() {
           { label: t('Messages'), kind: 'number', sort: 'records', cell: (topic) => number(topic.records) },
           { label: t('Size'), kind: 'number', sort: 'bytes', cell: (topic) => bytes(topic.bytes) },
           { label: t('Write rate'), kind: 'number', sort: 'rate', cell: (topic) => rate(topic.rate) },
-          { label: t('Retention'), kind: 'number', cell: (topic) => (topic.retentionMs < 0 ? t('Forever') : duration(topic.retentionMs)) },
+          { label: t('Retention'), kind: 'number', cell: retention },
         ]}
       />
     </Page>
   )
+}
+
+function retention({ messageType, retentionMs }: Schema['TopicRow']) {
+  if (!messageType) return '' // the user may not read the topic's settings
+  return retentionMs < 0 ? t('Forever') : duration(retentionMs)
 }
 
 function topicType({ internal, compacted, messageType }: Schema['TopicRow']) {
