@@ -90,6 +90,12 @@ $(CONSOLE_TOOLS): console/web/package-lock.json
 console: $(CONSOLE_TOOLS) ## format the web console's sources and compile them to console/dist, which is committed
 	cd console/web && npm run --silent format && npm run --silent build
 
+console-lint: $(CONSOLE_TOOLS) ## the console's types against the OpenAPI file, eslint, prettier, and whether console/dist is current
+	cd console/web && npm run --silent lint
+
+console-test: build $(CONSOLE_TOOLS) ## Chromium (on the path, or CHROMIUM) uses every page of the console; screenshots in bin/screenshots
+	$(GO) run ./test/lab browser -binary $(BIN) $(BROWSERFLAGS)
+
 alerts-test: ## the rules of docker/grafana/alerts.yaml against made-up metrics; needs Prometheus' promtool
 	cd docker/grafana && promtool check rules alerts.yaml && promtool test rules alerts_test.yaml
 

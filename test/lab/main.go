@@ -11,6 +11,7 @@ import (
 
 	"github.com/duolog/duolog/test/lab/access"
 	"github.com/duolog/duolog/test/lab/bench"
+	"github.com/duolog/duolog/test/lab/browser"
 	"github.com/duolog/duolog/test/lab/conformance"
 	"github.com/duolog/duolog/test/lab/demo"
 	"github.com/duolog/duolog/test/lab/differential"
@@ -35,6 +36,7 @@ var commands = []struct {
 	{"access", "every listener, mechanism and kind of credentials, compared with the originals' answers", access.Run},
 	{"suites", "the tests that authors of Kafka clients wrote for these", suites.Run},
 	{"demo", "clients of both protocols share one log, every record counted", demo.Run},
+	{"browser", "Chromium uses the web console", browser.Run},
 	{"examples", "every program in examples/ against a node", runExamples},
 	{"readme", "follow README.md word for word", readme.Run},
 	{"docker", "the image and the compose files under a Docker engine of their own", docker.Run},

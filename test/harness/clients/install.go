@@ -116,7 +116,7 @@ func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (
 		return nil, err
 	}
 	i := &installer{dir: dir, progress: progress}
-	if err := i.packages(ctx); err != nil {
+	if err := i.packages(ctx, missingPackages()); err != nil {
 		return nil, err
 	}
 	var g errgroup.Group
@@ -187,8 +187,7 @@ func (i *installer) follow(ctx context.Context, r recipe) error {
 }
 
 // packages installs Debian's packages whose programs are missing.
-func (i *installer) packages(ctx context.Context) error {
-	missing := missingPackages()
+func (i *installer) packages(ctx context.Context, missing []string) error {
 	if len(missing) == 0 {
 		return nil
 	}

@@ -1,0 +1,112 @@
+import { readFileSync } from 'node:fs'
+import { expect, type Page } from '@playwright/test'
+import type { Schema } from '../src/api/client'
+import { inspectBothWidths } from './inspect'
+import { button, dialog, duolog, field, fill, markup, open, rows, shell, submit, test } from './lab'
+
+const offsets = (page: Page) => page.locator('.row-link')
+const stored = (topic: string, offset: number) =>
+  [JSON.parse(duolog(`get ${topic} --offset ${offset} -o json`)) as Schema['Message']].flat()[0]!
+
+async function search(page: Page, show: string, values: Record<string, string> = {}) {
+  await field(page, 'Show').selectOption(show)
+  await fill(page, values)
+  await button(page, 'Search').click()
+}
+
+test('messages are paged and found', async ({ page }) => {
+  await open(page, 'topics/invoices')
+  await expect(offsets(page).first()).toHaveText('119')
+  await button(page, 'Older').click()
+  await expect(offsets(page).first()).toHaveText('94')
+  await button(page, 'Newer').click()
+  await expect(offsets(page).first()).toHaveText('119')
+
+  await search(page, 'From offset', { Offset: '118' })
+  await expect(offsets(page)).toHaveText(['118', '119'])
+  await search(page, 'By key', { Key: 'order-7' })
+  await expect(offsets(page)).toHaveText(['7'])
+  await search(page, 'By ID', { 'Message ID': stored('invoices', 9).offsetMsgId })
+  await expect(offsets(page)).toHaveText(['9'])
+
+  const hourInShanghai = (hoursLater: number) =>
+    new Date(Date.parse(stored('invoices', 0).stored) + (8 + hoursLater) * 3_600_000).toISOString().slice(0, 16)
+  await search(page, 'From time', { 'Local time': hourInShanghai(1) })
+  await expect(page.getByText('Nothing matches')).toBeVisible()
+  await search(page, 'From time', { 'Local time': hourInShanghai(-1) })
+  await expect(offsets(page).first()).toHaveText('0')
+
+  await search(page, 'Oldest', { Contains: '李雷', 'SQL92 filter': "region = 'eu' AND TAGS = 'paid'" })
+  await expect(offsets(page)).toHaveText(['36', '96'])
+  await search(page, 'Oldest', { 'SQL92 filter': 'region =' })
+  await expect(page.getByRole('alert')).toBeVisible()
+})
+
+test('the live tail shows what is produced, resent and edited', async ({ page }) => {
+  duolog('topic create notes --partitions 1')
+  await open(page, 'topics/notes')
+  await button(page, 'Live tail').click()
+  await expect(page.getByText('Waiting for messages')).toBeVisible()
+
+  await button(page, 'Produce').click()
+  await button(page, 'Add').click()
+  await fill(dialog(page), { Key: 'note-1', Tag: 'urgent', Body: '{"text":"你好"}', Name: 'region', Value: 'eu' })
+  await inspectBothWidths(page, 'dialogs/produce')
+  await submit(page)
+  const original = { keys: 'note-1', tag: 'urgent', body: '{"text":"你好"}', properties: { region: 'eu' } }
+  expect(stored('notes', 0)).toMatchObject(original)
+
+  await offsets(page).click()
+  await expect(dialog(page).locator('pre')).toContainText('你好')
+  await inspectBothWidths(page, 'dialogs/message')
+  await button(page, 'Resend').click()
+  await submit(page)
+  expect(stored('notes', 1)).toMatchObject(original)
+
+  await expect(offsets(page)).toHaveText(['1', '0'])
+  await rows(page).first().getByText('note-1').click()
+  await button(page, 'Edit and send').click()
+  await submit(page, { Body: 'edited' })
+  expect(stored('notes', 2)).toMatchObject({ ...original, body: 'edited' })
+  await expect(offsets(page)).toHaveText(['2', '1', '0'])
+})
+
+test('the copied command stores exactly what was typed', async ({ page, context }) => {
+  await context.grantPermissions(['clipboard-read'])
+  duolog('topic create pasted --partitions 1')
+  await open(page, 'topics/pasted')
+  await button(page, 'Produce').click()
+  for (const [offset, body] of [markup, '--help  twice', `two\nlines\t\\n ${markup}`].entries()) {
+    await fill(dialog(page), { Body: body })
+    await button(dialog(page), 'Copy').click()
+    shell(await page.evaluate(() => navigator.clipboard.readText()))
+    expect(stored('pasted', offset).body).toBe(body)
+  }
+})
+
+test('bodies are decoded exactly, as text, and with a bound', async ({ page }) => {
+  for (const [offset, text] of [markup, '"id": 9007199254740993', 'ff 00 68 69', 'Only the first 64 KiB', '0 B'].entries()) {
+    await open(page, `topics/unusual/messages/0/${offset}`)
+    await expect(page.locator('.field:has(pre)')).toContainText(text)
+    await expect(page.locator('#stored')).toHaveCount(0)
+  }
+})
+
+test('exports have whole bodies and no formulas', async ({ page }) => {
+  async function download(name: string) {
+    const [file] = await Promise.all([page.waitForEvent('download'), dialog(page).getByText(name, { exact: true }).click()])
+    return readFileSync(await file.path())
+  }
+  await open(page, 'topics/unusual')
+  await button(page, 'Export').click()
+  const messages = JSON.parse(String(await download('Download'))) as Schema['Message'][]
+  expect(messages[0]).toMatchObject({ body: markup, properties: { [markup]: markup } })
+  expect(messages[3]?.body?.length).toBe(300_000)
+
+  await button(page, 'Export').click()
+  await field(page, 'Format').selectOption('CSV')
+  expect(String(await download('Download')).split('\r\n')[2]).toMatch(/,"'=1\+1",.*,"{""id"":9007199254740993}",/)
+
+  await rows(page, 'binary').getByRole('link').click()
+  expect((await download('Download body')).toString('hex')).toBe('ff006869')
+})

@@ -1,0 +1,80 @@
+import { expect, type Page } from '@playwright/test'
+import { inspectBothWidths } from './inspect'
+import { button, dialog, duolog, fill, loaded, open, rows, secured, submit, test } from './lab'
+
+async function logIn(page: Page, User: string, Password: string) {
+  await fill(page.locator('.login'), { User, Password })
+  await button(page, 'Log in').click()
+}
+
+test('a user sees and does only what the rules allow', async ({ page, context }) => {
+  duolog('user add admin --password-file - <<< admin-password', secured)
+  duolog('topic create public', secured)
+  duolog('topic create salaries', secured)
+
+  await open(page, 'security', secured)
+  await logIn(page, 'admin', 'mistyped')
+  await expect(page.getByRole('alert')).toContainText('The login failed.')
+  await inspectBothWidths(page, 'secured/login')
+  await logIn(page, 'admin', 'admin-password')
+
+  await button(page, 'Add user').click()
+  await fill(dialog(page), { User: 'alice' })
+  await button(page, 'Save').click()
+  const password = await page.getByRole('dialog', { name: 'Password of alice' }).locator('code').innerText()
+  await button(page, 'Close').click()
+  await loaded(page)
+  await inspectBothWidths(page, 'secured/users')
+  expect(await page.evaluate(() => [document.cookie, localStorage.length, sessionStorage.length])).toEqual(['', 0, 0])
+
+  await open(page, 'security/permissions', secured)
+  for (const Resource of ['topic:public', 'topic:salaries']) {
+    await button(page, 'Add rule').click()
+    await submit(page, { User: 'alice', Resource })
+  }
+  await fill(page, { User: 'alice', Resource: 'topic:salaries' })
+  await button(page, 'Test').click()
+  await expect(page.getByText('Allowed.', { exact: true })).toBeVisible()
+  await loaded(page)
+  await inspectBothWidths(page, 'secured/permissions')
+  await button(rows(page, 'salaries'), 'Remove').click()
+  await submit(page)
+  await expect(page.getByText('Denied.', { exact: true })).toBeVisible()
+
+  await Promise.all([page.waitForEvent('load'), button(page, 'Log out').click()])
+  await logIn(page, 'alice', password)
+  await page.getByRole('link', { name: 'Topics' }).click()
+  await expect(rows(page)).toHaveText([/public/])
+  await page.getByRole('link', { name: 'public' }).click()
+  await button(page, 'Produce').click()
+  await fill(dialog(page), { Body: 'hello' })
+  await button(page, 'Send').click()
+  await expect(dialog(page).getByRole('alert')).toContainText('You lack the permission')
+
+  await context.clearCookies() // as when the session expires
+  await logIn(page, 'admin', 'admin-password')
+  await page.getByRole('link', { name: 'Security' }).click()
+  await button(rows(page, 'alice'), 'Delete').click()
+  await submit(page)
+  expect(duolog('user list', secured)).not.toContain('alice')
+})
+
+test('a client gets a quota and is disconnected', async ({ page }) => {
+  await open(page, 'clients?search=analytics-1')
+  await button(page, 'Quota').first().click()
+  await submit(page, { Value: '1048576' })
+  expect(duolog('quota list')).toContain('client-id:analytics-1')
+
+  await open(page, 'security/quotas')
+  await inspectBothWidths(page, 'single/quotas')
+  await button(page, 'Remove').click()
+  await submit(page)
+  expect(duolog('quota list')).not.toContain('analytics-1')
+
+  // RocketMQ's client keeps its connection to a broker open, while Kafka's closes idle ones by itself.
+  await open(page, 'clients?search=shipping')
+  const address = page.getByText(await rows(page).first().locator('code').innerText(), { exact: true })
+  await button(rows(page).filter({ has: address }), 'Disconnect').click()
+  await submit(page)
+  await expect(address).toHaveCount(0)
+})

@@ -1,0 +1,116 @@
+// Every page, in both languages, themes and widths.
+import { expect, type Page } from '@playwright/test'
+import { desktop, inspect, inspectBothWidths, layoutProblems, phone } from './inspect'
+import { button, duolog, empty, loaded, markup, open, rows, single, submit, test, three, type Node } from './lab'
+
+/** Each page has a name, a route, and a text that shows that the shop's data has arrived. */
+const pages: [string, string, string][] = [
+  ['overview', '', 'warehouse-export'],
+  ['topics', 'topics', 'reminders'],
+  ['messages', 'topics/payments', 'order-42'],
+  ['unusual-messages', 'topics/unusual', markup],
+  ['message', 'topics/invoices/messages/0/41', '李雷'],
+  ['partitions', 'topics/invoices/partitions', '120'],
+  ['topic-groups', 'topics/orders/groups', 'shipping'],
+  ['topic-settings', 'topics/customers/settings?search=cleanup', 'compact'],
+  ['groups', 'groups', markup],
+  ['group', 'groups/analytics', 'orders'],
+  ['group-members', 'groups/analytics/members', 'analytics-1'],
+  ['group-settings', 'groups/billing/settings?search=retry', 'retry.max'],
+  ['delayed', 'delayed?span=86400000', 'reminders'],
+  ['retries', 'dlq', 'billing'],
+  ['dead-letters', 'dlq/billing', 'order-42'],
+  ['transactions', 'transactions', 'refund-service'],
+  ['trace', 'trace?key=order-42', 'billing'],
+  ['clients', 'clients', 'storefront'],
+  ['cluster', 'cluster', 'PLAINTEXT'],
+  ['security', 'security', 'duolog user add'],
+  ['settings', 'settings', 'listeners'],
+]
+
+async function visit(page: Page, route: string, text: string, node: Node) {
+  await open(page, route, node)
+  await expect(page.locator('main')).toContainText(text)
+  await expect(page.getByRole('alert')).toHaveText([])
+  await loaded(page)
+}
+
+for (const [locale, colorScheme, axeAt] of [
+  ['en', 'light', desktop],
+  ['zh-CN', 'dark', phone],
+] as const) {
+  test.describe(`${locale}, ${colorScheme}`, () => {
+    test.use({ locale, colorScheme })
+
+    test('every page of one node', async ({ page }) => {
+      for (const [name, route, text] of pages) {
+        await visit(page, route, text, single)
+        await inspectBothWidths(page, `single/${name}-${locale}`, axeAt)
+      }
+      await expect(page.locator('h1')).toHaveText(locale === 'en' ? 'Settings' : '配置')
+    })
+
+    test('empty pages tell a command to try', async ({ page }) => {
+      await page.setViewportSize(axeAt)
+      for (const route of [
+        'overview',
+        'topics',
+        'groups',
+        'delayed',
+        'dlq',
+        'transactions',
+        'trace',
+        'clients',
+        'security/permissions',
+        'security/quotas',
+      ]) {
+        await open(page, route, empty)
+        await expect(page.locator('.empty code').first()).toContainText(empty.kafka)
+        await inspect(page, `empty/${route.replace('/', '-')}-${locale}`, { axe: route === 'overview' })
+      }
+    })
+  })
+}
+
+test('three nodes, one of which is killed', async ({ page, context }) => {
+  const [survivor, second, victim] = three
+  await open(page, 'settings?node=2&search=num.partitions', survivor)
+  await button(page, 'Edit').click()
+  await expect(page.locator('dialog code')).toContainText(second.kafka)
+  await submit(page, { Value: '37' })
+  await expect.poll(() => duolog('config diff', second)).toMatch(/num.partitions\W+37/)
+
+  const orphan = await context.newPage()
+  await visit(orphan, 'topics', 'orders', victim)
+  await visit(page, 'cluster', '3 / 3', survivor)
+  await inspectBothWidths(page, 'three/cluster')
+  await visit(page, '', 'The cluster is healthy.', survivor)
+  await inspect(page, 'three/overview', { axe: false })
+
+  process.kill(victim.pid, 'SIGKILL')
+  await expect(page.locator('main')).toContainText('Node 3 is down.')
+  await expect(orphan.getByRole('alert')).toContainText('The node does not answer.')
+  await expect(rows(orphan, 'orders')).toBeVisible()
+  await inspect(orphan, 'three/console-of-the-killed-node')
+  await orphan.close()
+
+  await open(page, 'cluster', survivor)
+  await expect(page.locator('td[data-label=Leader]')).toHaveText([/^[12]$/, /^[12]$/, /^[12]$/])
+
+  for (const [name, route, text] of pages) {
+    await visit(page, route, text, survivor)
+    await inspect(page, `killed/${name}`, { axe: name === 'overview' })
+  }
+})
+
+test('the layout check finds what it is for', async ({ page }) => {
+  await page.setContent(`<p style="width: 20px; overflow: hidden">truncated</p>
+    <p class="card" style="width: 20px">protruding</p>
+    <div>below</div><div style="margin-top: -1em; width: 200vw">above</div>`)
+  expect(await page.evaluate(layoutProblems)).toEqual([
+    'the page scrolls sideways',
+    '"truncated" is cut off',
+    '"protruding" sticks out',
+    '"above" overlaps "below"',
+  ])
+})

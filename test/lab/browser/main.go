@@ -1,0 +1,125 @@
+// Package browser runs the web console's tests, which are in console/web/tests. It starts the clusters that they need, lets real clients
+// of both protocols use two of them, and passes their addresses to Playwright.
+//
+//	go run ./test/lab browser                      all tests
+//	go run ./test/lab browser -- --grep 'reset'    what follows -- is for Playwright
+//	go run ./test/lab browser -serve               no tests: the clusters run until Ctrl-C
+package browser
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/test/harness/clients"
+	"github.com/duolog/duolog/test/harness/node"
+)
+
+// setupTimeout bounds how long one cluster may take to start and to get its data.
+const setupTimeout = 5 * time.Minute
+
+// settings keep what the pages show independent of how slow the machine is, and of how full its disk is.
+var settings = []string{
+	"DUOLOG_GROUP_INITIAL_REBALANCE_DELAY_MS=0",
+	"DUOLOG_TRANSACTION_MAX_TIMEOUT_MS=7200000",
+	"DUOLOG_ROCKETMQ_TRANSACTION_CHECK_INTERVAL_MS=3600000",
+	"DUOLOG_LOG_DISK_HIGH_WATERMARK=100",
+	"DUOLOG_LOG_DISK_LOW_WATERMARK=99",
+}
+
+type cluster struct {
+	name     string
+	nodes    int
+	shop     bool // clients use it
+	settings []string
+}
+
+var clusters = []cluster{
+	{name: "single", nodes: 1, shop: true},
+	{name: "three", nodes: 3, shop: true},
+	{name: "empty", nodes: 1},
+	{name: "secured", nodes: 1, settings: []string{
+		"DUOLOG_HTTP_API_ACCESS=login",
+		"DUOLOG_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"DUOLOG_SUPER_USERS=User:admin;User:ANONYMOUS", // the tests add users by the command line, without a login
+	}},
+}
+
+// lab is what the tests are told. console/web/tests/lab.ts reads it.
+type lab struct {
+	Binary   string                `json:"binary"`
+	Clusters map[string][]endpoint `json:"clusters"`
+}
+
+type endpoint struct {
+	URL   string `json:"url"`
+	Kafka string `json:"kafka"`
+	PID   int    `json:"pid"`
+}
+
+// Run is the command `browser` of test/lab.
+func Run(ctx context.Context, args []string) error {
+	flags := flag.NewFlagSet("browser", flag.ExitOnError)
+	binary := flags.String("binary", "bin/duolog", "the binary to test")
+	serve := flags.Bool("serve", false, "run no tests, and keep the clusters until Ctrl-C")
+	_ = flags.Parse(args) // exits on an error
+
+	chromium, err := clients.Browser(ctx, os.Stdout)
+	if err != nil {
+		return fmt.Errorf("install Chromium, or set CHROMIUM to its path: %w", err)
+	}
+	l := lab{Clusters: map[string][]endpoint{}}
+	if l.Binary, err = filepath.Abs(*binary); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "duolog-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that stays does no harm
+
+	for _, c := range clusters {
+		nodes, err := c.start(ctx, l.Binary, dir)
+		for _, n := range nodes {
+			defer n.Kill()
+			l.Clusters[c.name] = append(l.Clusters[c.name], endpoint{"http://" + n.HTTP + "/", n.Kafka, n.PID()})
+		}
+		if err != nil {
+			return fmt.Errorf("cluster %s: %w", c.name, err)
+		}
+		fmt.Printf("%-8s http://%s/\n", c.name, nodes[0].HTTP)
+	}
+	described, err := json.Marshal(l)
+	if err != nil {
+		return err
+	}
+	env := []string{"CHROMIUM=" + chromium, "CONSOLE_LAB=" + string(described)}
+	if *serve {
+		fmt.Printf("To run tests by hand in console/web:\nexport '%s'\n", strings.Join(env, "' '"))
+		<-ctx.Done()
+		return nil
+	}
+	tests := exec.CommandContext(ctx, "node_modules/.bin/playwright", append([]string{"test"}, flags.Args()...)...)
+	tests.Dir, tests.Env, tests.Stdout, tests.Stderr = "console/web", append(os.Environ(), env...), os.Stdout, os.Stderr
+	tests.Cancel = func() error { return tests.Process.Signal(os.Interrupt) } // so that it closes the browser
+	return tests.Run()
+}
+
+// start returns the nodes that run, also with an error.
+func (c cluster) start(ctx context.Context, binary, dir string) ([]*node.Node, error) {
+	setup, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	options := node.Options{Binary: binary, DataDir: filepath.Join(dir, c.name), Env: append(c.settings, settings...)}
+	nodes, err := node.StartCluster(setup, options, c.nodes)
+	if err != nil || !c.shop {
+		return nodes, err
+	}
+	s := &shop{name: c.name, node: nodes[0], running: ctx}
+	return nodes, s.open(setup)
+}
