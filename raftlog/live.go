@@ -14,14 +14,18 @@ type Live struct {
 	SegmentBytes int64 // Options.SegmentBytes, of the segments to come
 	// SnapshotBytesPerSecond is that of the options; it holds for files that are being pulled, too.
 	SnapshotBytesPerSecond int64
+	NoReadAhead            bool // Options.NoReadAhead
 }
 
 // Live are those of the options that may change.
-func (o Options) Live() Live { return Live{o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond} }
+func (o Options) Live() Live {
+	return Live{o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond, o.NoReadAhead}
+}
 
 // With returns options in which they are others.
 func (o Options) With(l Live) Options {
 	o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond = l.Flush, l.SegmentBytes, l.SnapshotBytesPerSecond
+	o.NoReadAhead = l.NoReadAhead
 	return o
 }
 
@@ -37,6 +41,7 @@ func (l *Log) Configure(o Live) error {
 	if l.ctx.Err() != nil {
 		return ErrClosed
 	}
+	l.noReadAhead.Store(o.NoReadAhead)
 	l.pullRate.Store(o.SnapshotBytesPerSecond)
 	return errors.Join(l.resize(o.SegmentBytes), l.setFlush(o.Flush))
 }

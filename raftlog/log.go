@@ -46,6 +46,7 @@ type Log struct {
 	leaderChanged notify.Broadcast
 
 	segmentBytes atomic.Int64 // Options.SegmentBytes, as it is now
+	noReadAhead  atomic.Bool  // Options.NoReadAhead, as it is now
 	pullRate     atomic.Int64 // Options.SnapshotBytesPerSecond, as it is now
 	configuring  turn         // one Configure at a time
 
@@ -112,6 +113,7 @@ func prepare(cfg Config) (*Log, error) {
 		logger: cfg.Logger.With("log", cfg.UID.String()[:8], "replica", uint64(cfg.Replica)),
 	}
 	l.segmentBytes.Store(l.opt.SegmentBytes)
+	l.noReadAhead.Store(l.opt.NoReadAhead)
 	l.pullRate.Store(l.opt.SnapshotBytesPerSecond)
 	l.inbox = newInbox(l.opt.OverlapBytes)
 	l.times = newTimes(cfg.Metrics)

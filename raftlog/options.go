@@ -72,6 +72,8 @@ type Options struct {
 	MessageBytes int
 	// SnapshotBytesPerSecond throttles the pulling of a snapshot's files. Default 64 MiB/s; negative: no limit.
 	SnapshotBytesPerSecond int64
+	// NoReadAhead tells the system to read only the requested bytes of segments.
+	NoReadAhead bool
 
 	// Now is the wall clock. Default time.Now.
 	Now func() time.Time

@@ -92,3 +92,12 @@ func (d *diskFile) Preallocate(size int64) error {
 	}
 	return err
 }
+
+// SetReadAhead holds for this open file alone.
+func (d *diskFile) SetReadAhead(on bool) error {
+	advice := unix.FADV_RANDOM
+	if on {
+		advice = unix.FADV_NORMAL
+	}
+	return d.control("fadvise", func(fd int) error { return unix.Fadvise(fd, 0, 0, advice) })
+}

@@ -72,3 +72,8 @@ type File interface {
 	// Size returns the length in bytes.
 	Size() (int64, error)
 }
+
+// ReadAheader is a File of a system that reads more than it is asked for, and can be told not to.
+type ReadAheader interface {
+	SetReadAhead(on bool) error
+}

@@ -76,7 +76,7 @@ func Create(o Options, index, term uint64, hard HardState) (*Log, error) {
 
 func newLog(o Options) *Log {
 	return &Log{
-		o: o, files: handles{fs: o.FS, dir: o.Dir}, cache: cache{maxBytes: o.TailBytes},
+		o: o, files: handles{fs: o.FS, dir: o.Dir, noReadAhead: o.NoReadAhead}, cache: cache{maxBytes: o.TailBytes},
 		writeMu: newFileLock(), jobMu: newFileLock(), syncMu: newFileLock(),
 	}
 }

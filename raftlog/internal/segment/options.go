@@ -29,6 +29,8 @@ type Options struct {
 	// Foreground does sidecars, zeros and spare files on the goroutine of the caller, which makes the order of file
 	// operations a function of the calls; for simulations.
 	Foreground bool
+	// NoReadAhead is asked before each read whether the system shall read only the requested bytes; nil: it reads ahead.
+	NoReadAhead func() bool
 	// Accept looks at what Open has found before Open changes anything. Its error is Open's, and the next Open finds the
 	// same.
 	Accept func(Recovered) error

@@ -60,12 +60,15 @@ type handle struct {
 	refs   int
 	doomed bool   // the segment is gone; the last reader closes
 	used   uint64 // tick of the last use, for eviction
+
+	noReadAhead bool // what the system was told about file
 }
 
 // handles opens segment files on demand and keeps a bounded number open.
 type handles struct {
-	fs  vfs.FS
-	dir string
+	fs          vfs.FS
+	dir         string
+	noReadAhead func() bool // may be nil
 
 	mu   sync.Mutex // taken before a handle's own
 	tick uint64
@@ -114,6 +117,7 @@ func (h *handles) take(s *segment, opened vfs.File) (vfs.File, error) {
 	h.tick++
 	s.handle.used = h.tick
 	s.handle.refs++
+	s.handle.advise(h.noReadAhead != nil && h.noReadAhead())
 	return s.handle.file, nil
 }
 
@@ -180,6 +184,17 @@ func (h *handles) evict() {
 	}
 }
 
+// advise tells the system whether to read ahead, if that has changed. It needs the handle's mutex.
+func (h *handle) advise(noReadAhead bool) {
+	if h.noReadAhead == noReadAhead {
+		return
+	}
+	h.noReadAhead = noReadAhead
+	if f, ok := h.file.(vfs.ReadAheader); ok {
+		_ = f.SetReadAhead(!noReadAhead) // reads return the same bytes without it
+	}
+}
+
 // gone says whether the segment is no longer part of the log.
 func (h *handle) gone() bool {
 	h.mu.Lock()
@@ -191,6 +206,6 @@ func (h *handle) gone() bool {
 func (h *handle) close() {
 	if h.file != nil {
 		_ = h.file.Close()
-		h.file = nil
+		h.file, h.noReadAhead = nil, false
 	}
 }
