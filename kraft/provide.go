@@ -86,20 +86,30 @@ func (n *Node) gathered(img *image.Image) (nodes []*image.Node) {
 	return nodes
 }
 
-// provisions are what nodes lack.
+// provisions are what nodes lack. A node that has given a shard's leadership to another replica lacks nothing: the cluster has as many shards
+// as before.
 func provisions(img *image.Image, nodes []*image.Node, each int) (cmds []controller.Command) {
-	leads := map[image.NodeID]int{}
+	leads, holds, surplus := map[image.NodeID]int{}, map[image.NodeID]bool{}, 0
 	grows := len(nodes) >= usualReplicas && controller.Allowed(img, uint8(controller.KindPlaceReplicas), 1) == nil
 	for s := range img.Shards() {
 		first := s.Replicas[0].Node
 		at := slices.IndexFunc(nodes, func(n *image.Node) bool { return n.ID == first })
-		leads[first]++
+		if leads[first]++; leads[first] > each {
+			surplus++
+		}
+		for _, r := range s.Replicas {
+			holds[r.Node] = true
+		}
 		if len(s.Replicas) == 1 && grows && at >= 0 {
 			cmds = append(cmds, &controller.PlaceReplicas{Shard: s.ID, Nodes: around(nodes, nodes[at])})
 		}
 	}
 	for _, node := range nodes {
 		for range each - leads[node.ID] {
+			if holds[node.ID] && surplus > 0 {
+				surplus--
+				continue
+			}
 			cmds = append(cmds, &controller.CreateShard{Shard: controller.NewShard{Replicas: around(nodes, node)}})
 		}
 	}
