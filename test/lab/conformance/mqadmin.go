@@ -3,7 +3,6 @@ package conformance
 import (
 	"fmt"
 	"regexp"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -22,9 +21,9 @@ func mqadminScenarios(kafka bool) []scenario {
 	return list
 }
 
-// unconnected is what the tool says when five seconds, which nobody can change, were over before it had a connection: its JVM got too
-// little of a busy machine. Nothing was sent then (NettyRemotingClient.invokeSync), so the verb can be run again.
-const unconnected = "RemotingTimeoutException: invokeSync call the addr"
+// starved is what the tool says when its JVM got so little of a busy machine that five seconds, which nobody can change, were over before it had a
+// connection or had looked up its brokers. Nothing was changed then, so the verb can be run again.
+var starved = regexp.MustCompile(`RemotingTimeoutException: (invokeSync call the addr|(?s:.*)MQClientAPIImpl\.(getBrokerClusterInfo|getTopicRouteInfoFromNameServer))`)
 
 // mqadmin runs a verb that has to succeed. The tool ends with 0 whatever happens; what goes wrong it prints.
 func (s *stage) mqadmin(args ...string) string {
@@ -39,7 +38,7 @@ func (s *stage) tryMqadmin(args ...string) result {
 		"-Drocketmq.namesrv.addr=" + s.runner.nameServer, "-Drocketmq.home.dir=" + s.runner.dir, "-cp", s.runner.home.RocketMQTools + "/*", "org.apache.rocketmq.tools.command.MQAdminStartup"}
 	r := s.must("", "java", append(jvm, args...)...)
 	for range 4 {
-		if !strings.Contains(r.all(), unconnected) {
+		if !starved.MatchString(r.all()) {
 			break
 		}
 		r = s.must("", "java", append(jvm, args...)...)
