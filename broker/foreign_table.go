@@ -377,12 +377,12 @@ var foreign = []ForeignSection{
 		Names: "fetchNamesrvAddr* updateNameServerAddrPeriod updateNamesrvAddrInterval registerNameServerPeriod registerBrokerTimeoutMills forceRegister " +
 			"compressedRegister compatibleWithOldNameSrv enableSingleTopicRegister enableSplitRegistration splitRegistrationSize enableSplitMetadata splitMetadataSize " +
 			"loadBalancePollNameServerInterval cleanOfflineBrokerInterval scanNotActiveBrokerInterval needWaitForService waitSecondsForService " +
-			"enableControllerInNamesrv notifyMinBrokerIdChanged orderMessageEnable returnOrderTopicConfigToBroker enableTopicList enableAllTopicList " +
+			"enableControllerInNamesrv notifyMinBrokerIdChanged returnOrderTopicConfigToBroker enableTopicList enableAllTopicList " +
 			"deleteTopicWithBrokerRegistration",
 		Doc: "A node is its own name server and knows all others of its cluster.",
 	}, {
 		Names: "maxTransferCountOnMessageInDisk maxTransferBytes* pullBatchMaxMessageCount defaultQueryMaxNum maxMsgsNumBatch maxConsumeQueueScan travelCqFileNumWhenGetMessage " +
-			"accessMessageInMemory* dataReadAheadEnable readAhead* coldData* coldCtr* cgColdReadThreshold globalColdReadThreshold usePIDColdCtrStrategy " +
+			"accessMessageInMemory* readAhead* coldDataScanEnable coldCtr* usePIDColdCtrStrategy " +
 			"longPollingEnable shortPollingTimeMills consumerFallbehindThreshold recordGetMessageResult readUnCommitted",
 		Doc: "A pull gets what the consumer asks for, up to bounds of the node, and waits where there is nothing yet.",
 	}, {

@@ -44,6 +44,7 @@ func (o Options) rocket() rocketcompat.Options {
 	r.NoAutoCreateGroups, r.TraceOn = o.NoRocketMQAutoGroups, !o.NoRocketMQTraces
 	r.TraceTopic, r.LockExpiry, r.PullMessages = !o.NoTraceTopic, o.LockExpiry, o.PullMessages
 	r.DelayLevels, _ = o.delayLevels() // validate has parsed them
+	r.NoOrderRoutes, r.ColdReads = o.NoOrderRoutes, o.ColdReads
 	t := o.Transactions
 	r.TransactionTimeout, r.TransactionInterval, r.TransactionChecks = t.Timeout, t.Interval, t.Checks
 	r.RejectTransactions, r.MaxPopped = t.Reject, o.PopPending
@@ -79,6 +80,7 @@ func newFronts(b *Broker) (*fronts, error) {
 	}
 	rocket, err := rocketcompat.New(rocketcompat.Config{
 		Cluster: node{b}, Shard: b.shardOf, Settings: b.settings, Options: b.now().rocket(), Logger: b.log, Metrics: b.metrics,
+		Elections: node{b}, Export: (&exporter{b: b}).write,
 		Disk: b.disk.room, GiveUpPort: b.GiveUpPort, Backups: b, Leaders: leaders, Locks: locks, Authorizer: b.authorizer, Quotas: &b.quotas, Passwords: keys, MustSign: b.opts.mustSign,
 	})
 	if err != nil {

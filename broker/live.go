@@ -141,7 +141,7 @@ func (s *settings) spread(o *holding) error {
 func (o *Options) limits() rocketcore.Limits {
 	l := rocketcore.Limits{
 		MaxDelay: o.MaxDelay, MaxPrepared: o.Transactions.Pending, MetadataBytes: o.MaxOffsetMetadata, RetentionInterval: o.RetentionInterval,
-		Log: raftlog.Live{Flush: raftlog.FlushSync, SegmentBytes: o.SegmentBytes, SnapshotBytesPerSecond: o.MoveBytesPerSecond},
+		Log: raftlog.Live{Flush: raftlog.FlushSync, SegmentBytes: o.SegmentBytes, SnapshotBytesPerSecond: o.MoveBytesPerSecond, NoReadAhead: o.NoReadAhead},
 	}
 	if o.AsyncFlush {
 		l.Log.Flush = raftlog.FlushAsync

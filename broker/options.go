@@ -164,6 +164,10 @@ type Options struct {
 	RequestBytes        int           // of the largest request of a Kafka client. Default 100 MiB
 	FetchBytes          int           // of records in one answer to a Kafka consumer. Default 55 MiB, or what the memory allows
 
+	NoReadAhead   bool                         // the system reads only the requested bytes of segments
+	NoOrderRoutes bool                         // routes don't show ORDER_TOPIC_CONFIG
+	ColdReads     rocketcompat.ColdReadOptions // how fast RocketMQ's consumers may pull old messages
+
 	// MemoryBytes is what the process may take. The bounds of what clients can make it hold follow from it, where it is
 	// small. Default 8 GiB.
 	MemoryBytes int64
@@ -263,6 +267,10 @@ func (o Options) withDefaults() Options {
 	o.Transactions.Pending = cmp.Or(o.Transactions.Pending, 100_000)
 	o.LockExpiry = cmp.Or(o.LockExpiry, time.Minute)
 	o.PullMessages = cmp.Or(o.PullMessages, rocketcompat.DefaultOptions().PullMessages)
+	cold := rocketcompat.DefaultOptions().ColdReads
+	o.ColdReads.HotBytes = cmp.Or(o.ColdReads.HotBytes, cold.HotBytes)
+	o.ColdReads.GroupThreshold = cmp.Or(o.ColdReads.GroupThreshold, cold.GroupThreshold)
+	o.ColdReads.Threshold = cmp.Or(o.ColdReads.Threshold, cold.Threshold)
 	o.PopPending = cmp.Or(o.PopPending, rocketcompat.DefaultOptions().MaxPopped)
 	o.Groups, o.Share, o.KafkaTransactions = o.Groups.WithDefaults(), o.Share.WithDefaults(), o.KafkaTransactions.WithDefaults()
 	o.MaxConnections = cmp.Or(o.MaxConnections, 16<<10)

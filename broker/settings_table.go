@@ -320,6 +320,10 @@ var sections = []Section{
 		field: number[int64](func(o *Options) *int64 { return &o.TimestampAfterMs }),
 		Doc:   "How far a record's time may lie after the node's, where a topic does not say otherwise.",
 	}, {
+		Name: "rocketmq.order.routes.enable", field: denial(func(o *Options) *bool { return &o.NoOrderRoutes }),
+		Doc:     "Show in a topic's route what mqadmin updateOrderConf has set for it. Producers then keep to those queues.",
+		Aliases: []Alias{{Name: "orderMessageEnable"}},
+	}, {
 		Name: "rocketmq.trace.topic.enable", field: denial(func(o *Options) *bool { return &o.NoTraceTopic }),
 		Doc:     "Create the topic in which RocketMQ clients trace messages when one looks for it.",
 		Aliases: []Alias{{Name: "traceTopicEnable"}},
@@ -369,6 +373,10 @@ var sections = []Section{
 	}, {
 		Name: "log.segment.bytes", Unit: "bytes", Least: 1 << 20, Most: 1 << 30, Capped: true, field: number[int64](func(o *Options) *int64 { return &o.SegmentBytes }),
 		Doc: "The size of a file of the commitlog, which holds records of many topics. A change takes effect with the next file.",
+	}, {
+		Name: "log.read.ahead.enable", field: denial(func(o *Options) *bool { return &o.NoReadAhead }),
+		Doc:     "Let Linux read ahead in the segments of the commitlog. Switch it off if consumers read few, scattered old messages.",
+		Aliases: []Alias{{Name: "dataReadAheadEnable"}},
 	}, {
 		Name: "shards.per.node", Static: true, Least: 1, Most: 64, field: number[int](func(o *Options) *int { return &o.ShardsPerNode }),
 		Doc: "How many shards each node leads: commitlogs that are written in parallel. It must be the same on all nodes and can be raised with a restart; new topics use the new shards.",
@@ -484,6 +492,21 @@ var sections = []Section{
 		Name: "rocketmq.pull.max.messages", Least: 1, Most: 1024, field: number[int](func(o *Options) *int { return &o.PullMessages }),
 		Doc:     "The maximum number of messages in one answer to a consumer, whatever it asks for (pullBatchSize).",
 		Aliases: []Alias{{Name: "maxTransferCountOnMessageInMemory"}},
+	}, {
+		Name: "rocketmq.cold.read.limit.enable", field: truth(func(o *Options) *bool { return &o.ColdReads.Enable }),
+		Doc:     "Slow down RocketMQ consumers that pull more cold data than the thresholds allow.",
+		Aliases: []Alias{{Name: "coldDataFlowControlEnable"}},
+	}, {
+		Name: "rocketmq.cold.read.distance.bytes", Unit: "bytes", Least: 1, Most: math.MaxInt64, field: number[int64](func(o *Options) *int64 { return &o.ColdReads.HotBytes }),
+		Doc: "Messages are cold if they lie further than this from the end of their shard's commitlog.",
+	}, {
+		Name: "rocketmq.cold.read.group.threshold", Unit: "bytes", Least: 1, Most: math.MaxInt64, field: number[int64](func(o *Options) *int64 { return &o.ColdReads.GroupThreshold }),
+		Doc:     "How much cold data a group may pull from a broker in five seconds, unless it has a consume.cold.read.threshold.",
+		Aliases: []Alias{{Name: "cgColdReadThreshold"}},
+	}, {
+		Name: "rocketmq.cold.read.threshold", Unit: "bytes", Least: 1, Most: math.MaxInt64, field: number[int64](func(o *Options) *int64 { return &o.ColdReads.Threshold }),
+		Doc:     "How much cold data all groups together may pull from a broker in five seconds.",
+		Aliases: []Alias{{Name: "globalColdReadThreshold"}},
 	}, {
 		Name: "rocketmq.pop.pending.max", Least: 1, Most: 1 << 24, field: number[int](func(o *Options) *int { return &o.PopPending }),
 		Doc: "The maximum number of messages of a queue that a group's consumers have popped and not acknowledged. Above it they get no new ones.",

@@ -14,6 +14,9 @@ var changing = map[remoting.RequestCode]bool{
 	remoting.UpdateAndCreateSubscriptionGroup: true, remoting.UpdateAndCreateSubscriptionGroupList: true, remoting.DeleteSubscriptionGroup: true,
 	remoting.InvokeBrokerToResetOffset: true, remoting.CloneGroupOffset: true, remoting.UpdateAndGetGroupForbidden: true,
 	remoting.UpdateBrokerConfig: true, remoting.PutKVConfig: true, remoting.DeleteKVConfig: true,
+	remoting.UpdateNameServerConfig: true, remoting.UpdateControllerConfig: true, remoting.SetCommitLogReadMode: true,
+	remoting.UpdateColdDataFlowConfig: true, remoting.RemoveColdDataFlowConfig: true,
+	remoting.ControllerElectMaster: true, remoting.CleanBrokerData: true, remoting.ExportRocksDBConfig: true,
 	remoting.WipeWritePermOfBroker: true, remoting.AddWritePermOfBroker: true, remoting.ResumeCheckHalfMessage: true,
 	remoting.AuthCreateUser: true, remoting.AuthUpdateUser: true, remoting.AuthDeleteUser: true,
 	remoting.AuthCreateACL: true, remoting.AuthUpdateACL: true, remoting.AuthDeleteACL: true,
@@ -34,7 +37,7 @@ func (r *request) note() {
 		return // it is malformed
 	}
 	var about []string
-	for _, field := range []string{"topic", "group", "groupName", "destGroup", "username", "subject", "accessKey", "resource"} {
+	for _, field := range []string{"topic", "group", "groupName", "destGroup", "username", "subject", "accessKey", "resource", "brokerName"} {
 		if name, ok := r.Fields.Get(field); ok && name != "" {
 			about = append(about, name)
 		}

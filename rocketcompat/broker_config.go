@@ -13,11 +13,12 @@ import (
 	"github.com/duolog/duolog/internal/properties"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
 // brokerConfig serves GET_BROKER_CONFIG: a broker's settings as lines of a properties file. It shows what RocketMQ's tools look for, and all settings
-// that setBrokerConfig takes, but only those that have an effect. One line is our own: where the node speaks Kafka's protocol.
+// that setNodeConfig takes, but only those that have an effect. One line is our own: where the node speaks Kafka's protocol.
 func brokerConfig(r *request) *remoting.Command {
 	f, img, via := r.front, r.front.cluster.Image(), r.via()
 	s, err := f.shard(img, via, "")
@@ -55,32 +56,68 @@ func brokerConfig(r *request) *remoting.Command {
 	return answer.Field("version", string(remoting.EncodeBody(remoting.DataVersion{})))
 }
 
-// nameServerConfig serves GET_NAMESRV_CONFIG: what this node does as a name server.
-func nameServerConfig(r *request) *remoting.Command {
-	return r.body([]byte(propertyLines(map[string]string{
-		"clusterTest": "false", "orderMessageEnable": "true", "returnOrderTopicConfigToBroker": "true",
-	})), nil)
+// nodeConfig serves GET_NAMESRV_CONFIG and GET_CONTROLLER_CONFIG. A node is broker, name server and controller, with one set of settings.
+func nodeConfig(r *request) *remoting.Command {
+	settings := map[string]string{
+		"clusterTest": "false", "orderMessageEnable": strconv.FormatBool(!r.front.options().NoOrderRoutes), "returnOrderTopicConfigToBroker": "true",
+		"enableElectUncleanMaster": "false",
+	}
+	if r.front.settings != nil {
+		maps.Copy(settings, r.front.settings.BrokerSettings())
+	}
+	return r.body([]byte(propertyLines(settings)), nil)
 }
 
-// setBrokerConfig serves UPDATE_BROKER_CONFIG. It changes all settings of this running node that the body names, or none. The body is what
-// java.util.Properties reads.
-func setBrokerConfig(ctx context.Context, r *request) *remoting.Command {
-	f := r.front
-	if f.settings == nil {
-		return r.Answer(remoting.NoPermission, "settings of this broker can't be changed while it runs")
+// setNodeConfig serves UPDATE_BROKER_CONFIG and UPDATE_NAMESRV_CONFIG. It changes all settings of this running node that the body names, or none.
+func setNodeConfig(ctx context.Context, r *request) *remoting.Command {
+	ops, err := r.settings()
+	if err != nil {
+		return r.failure(err)
 	}
+	return r.done(r.front.alterSettings(ctx, r.front.cluster.NodeID(), ops...))
+}
+
+// setClusterConfig serves UPDATE_CONTROLLER_CONFIG. Any node may have the controller's work next, so the change is for all of them.
+func setClusterConfig(ctx context.Context, r *request) *remoting.Command {
+	ops, err := r.settings()
+	if err != nil {
+		return r.failure(err)
+	}
+	return r.done(r.front.alterSettings(ctx, image.NoNode, ops...))
+}
+
+// setReadAhead serves SET_COMMITLOG_READ_MODE, whose modes are those of madvise. Tools print the remark.
+func setReadAhead(ctx context.Context, r *request) *remoting.Command {
+	mode, _ := r.Fields.Get("READ_AHEAD_MODE")
+	if mode != "0" && mode != "1" {
+		return r.failure(refuse(remoting.InvalidParameter, "READ_AHEAD_MODE is %q; it must be 0 (read ahead) or 1 (random reads)", clip(mode)))
+	}
+	if err := r.front.alterSettings(ctx, r.front.cluster.NodeID(), setConfig("dataReadAheadEnable", strconv.FormatBool(mode == "0"))); err != nil {
+		return r.failure(err)
+	}
+	return r.Answer(remoting.Success, "success, mode: "+mode)
+}
+
+func (f *Front) alterSettings(ctx context.Context, on image.NodeID, ops ...controller.ConfigOp) error {
+	if f.settings == nil {
+		return refuse(remoting.NoPermission, "settings of this broker can't be changed while it runs")
+	}
+	return f.settings.AlterSettings(ctx, on, controller.ConfigChange{Ops: ops}, false)
+}
+
+// settings reads the body as java.util.Properties does.
+func (r *request) settings() (ops []controller.ConfigOp, err error) {
 	all, err := properties.Parse(text.Decode(string(r.Body)))
 	switch {
 	case err != nil:
-		return r.failure(refuse(remoting.InvalidParameter, "settings can't be read: %v", err))
+		return nil, refuse(remoting.InvalidParameter, "settings can't be read: %v", err)
 	case len(all) == 0:
-		return r.Answer(remoting.InvalidParameter, "the request names no setting")
+		return nil, refuse(remoting.InvalidParameter, "the request names no setting")
 	}
-	change := controller.ConfigChange{}
-	for i := range all {
-		change.Ops = append(change.Ops, controller.ConfigOp{Name: all[i].Key, Value: &all[i].Value})
+	for _, p := range all {
+		ops = append(ops, setConfig(p.Key, p.Value))
 	}
-	return r.done(f.settings.AlterSettings(ctx, f.cluster.NodeID(), change, false))
+	return ops, nil
 }
 
 // propertyLines writes lines that java.util.Properties reads.

@@ -20,7 +20,7 @@ func brokerStats(r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	k, bytes := flow{shard: s.ID}, false
-	topic, group := key, ""
+	topic := key
 	switch name {
 	case "BROKER_PUT_NUMS":
 		topic = ""
@@ -30,10 +30,15 @@ func brokerStats(r *request) *remoting.Command {
 	case "TOPIC_PUT_SIZE":
 		bytes = true
 	case "GROUP_GET_NUMS":
-		topic, group, _ = strings.Cut(key, "@")
-		k.group = group
+		topic, k.group, _ = strings.Cut(key, "@")
+	case "GROUP_GET_SIZE":
+		topic, k.group, _ = strings.Cut(key, "@")
+		k.event, bytes = groupGot, true
+	case "SNDBCK_PUT_NUMS":
+		topic, k.group, _ = strings.Cut(key, "@")
+		k.event = groupSentBack
 	default:
-		return r.failure(refuse(remoting.SystemError, "the stats %q are not counted here; TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, BROKER_PUT_NUMS and BROKER_GET_NUMS are", clip(name)))
+		return r.failure(refuse(remoting.SystemError, "the stats %q are not counted here; TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, GROUP_GET_SIZE, SNDBCK_PUT_NUMS, BROKER_PUT_NUMS and BROKER_GET_NUMS are", clip(name)))
 	}
 	if topic != "" {
 		t, err := f.topic(img, topic)

@@ -82,7 +82,7 @@ func TestBrokerCodes(t *testing.T) {
 	}{
 		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "TOPIC_PUT_NUMS").Field("statsKey", "none"), remoting.SystemError, "no such topic"},
 		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "DLQ_PUT_NUMS").Field("statsKey", "T"), remoting.SystemError, "not counted"},
-		{remoting.NewRequest(remoting.UpdateNameServerConfig), remoting.NoPermission, "UPDATE_BROKER_CONFIG"},
+		{remoting.NewRequest(remoting.UpdateNameServerConfig), remoting.InvalidParameter, "names no setting"},
 		{remoting.NewRequest(remoting.WhoConsumeTheMessage), remoting.RequestCodeNotSupported, "no broker of Apache RocketMQ"},
 		{remoting.NewRequest(remoting.PeekMessage), remoting.RequestCodeNotSupported, "pull them"},
 		{remoting.NewRequest(remoting.ResumeCheckHalfMessage).Field("msgId", "x"), remoting.InvalidParameter, "x"},

@@ -47,6 +47,10 @@ type Config struct {
 	Locks LockKeeper
 	// Backups are what the command line asks for by the remoting protocol; nil: there are none.
 	Backups Backups
+	// Elections moves the leadership of shards; nil: this node is alone.
+	Elections Elections
+	// Export writes a file for operators about a shard; nil: there is no place for such files.
+	Export func(shard image.ShardID, name string, content []byte) error
 	// Authorizer says what clients may do; nil: everything.
 	Authorizer *authorizer.Authorizer
 	// Quotas counts what clients take; nil: nobody does.
@@ -118,6 +122,9 @@ type Front struct {
 	giveUp   func(ctx context.Context, port int) bool
 	backups  Backups
 
+	elections Elections
+	export    func(shard image.ShardID, name string, content []byte) error // may be nil
+
 	authorizer    *authorizer.Authorizer // nil: clients may do everything
 	passwords     *passwords.Keys
 	quotas        *quota.Limits
@@ -171,6 +178,9 @@ func New(cfg Config) (*Front, error) {
 	if cfg.Leaders == nil {
 		cfg.Leaders = leader.New(cfg.Cluster.NodeID(), cfg.Cluster.Image, nil)
 	}
+	if cfg.Elections == nil {
+		cfg.Elections = noElections(cfg.Cluster.NodeID())
+	}
 	if cfg.Locks == nil {
 		cfg.Locks = noLocks{}
 	}
@@ -179,7 +189,7 @@ func New(cfg Config) (*Front, error) {
 	}
 	counted := newCounters(cfg.Metrics)
 	f := &Front{
-		cluster: cfg.Cluster, settings: cfg.Settings, shardOf: cfg.Shard, log: cfg.Logger, now: cfg.Now,
+		cluster: cfg.Cluster, settings: cfg.Settings, shardOf: cfg.Shard, log: cfg.Logger, now: cfg.Now, elections: cfg.Elections, export: cfg.Export,
 		ids:     remoting.NewUniqueIDs(netip.Addr{}, int(cfg.Cluster.NodeID()), rand.Uint32(), cfg.Now),
 		clients: newClients(cfg.Logger, cfg.Now, counted), counters: counted,
 		traffic: newTraffic(), started: cfg.Now(), disk: cfg.Disk, giveUp: cfg.GiveUpPort, backups: cfg.Backups, authorizer: cfg.Authorizer, passwords: cfg.Passwords, quotas: cfg.Quotas, mustSign: cfg.MustSign,

@@ -116,34 +116,37 @@ func isOn(img *image.Image, q message.Queue, s *image.Shard) bool {
 }
 
 // allOffsets serves GET_ALL_CONSUMER_OFFSET: the offsets of every group in this broker's queues, by topic@group and queue id.
-func allOffsets(_ context.Context, r *request) *remoting.Command {
+func allOffsets(ctx context.Context, r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
 	s, _, err := f.led(img, r.via(), "")
 	if err != nil {
 		return r.failure(err)
 	}
 	table := map[string]map[int32]int64{}
-	for shard := range img.Shards() {
-		store, ok := f.cluster.Store(shard.ID)
-		if !ok {
-			continue
+	groups := map[string]bool{}
+	maps.Copy(groups, f.groupsWithOffsets(img))
+	for _, group := range f.groupNames(img, "") { // their offsets may be in shards of which this node has no replica
+		groups[group] = true
+	}
+	for group := range groups {
+		offsets, err := f.groupOffsets(ctx, group)
+		if err != nil {
+			return r.failure(err)
 		}
-		for _, group := range store.Groups() {
-			for _, p := range store.GroupOffsets(group) {
-				t, ok := img.TopicByID(image.UUID(p.Queue.Topic))
-				if !ok || int(p.Queue.Number) >= len(t.Queues) || t.Queues[p.Queue.Number].Shard != s.ID {
-					continue
-				}
-				name, ok := f.nameOn(t, s)
-				if !ok {
-					continue
-				}
-				key := name + "@" + group
-				if table[key] == nil {
-					table[key] = map[int32]int64{}
-				}
-				table[key][t.Queues[p.Queue.Number].LocalID] = int64(p.Offset)
+		for q, offset := range offsets {
+			t, ok := img.TopicByID(image.UUID(q.Topic))
+			if !ok || int(q.Number) >= len(t.Queues) || t.Queues[q.Number].Shard != s.ID {
+				continue
 			}
+			name, ok := f.nameOn(t, s)
+			if !ok {
+				continue
+			}
+			key := name + "@" + group
+			if table[key] == nil {
+				table[key] = map[int32]int64{}
+			}
+			table[key][t.Queues[q.Number].LocalID] = offset
 		}
 	}
 	return r.body(remoting.EncodeBody(remoting.OffsetTable{Offsets: table}), nil)

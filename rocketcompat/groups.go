@@ -36,7 +36,7 @@ func setOn(configs map[string]string, broker string) bool {
 		return len(configs) > 0
 	}
 	for _, def := range controller.GroupConfigs() {
-		if _, set := controller.ConfigOn(configs, def.Name, broker); set {
+		if _, set := controller.ConfigOn(configs, def.Name, broker); set && def.Name != controller.PopTopics { // as upstream, the mode outlives its group
 			return true
 		}
 	}

@@ -9,6 +9,8 @@ type counters struct {
 
 	retries, dead, repeated metrics.Counter
 
+	coldHeld metrics.Counter
+
 	oversized, relayed, declined, unsigned metrics.Counter
 
 	asked, unheard, undecided metrics.Counter // of prepared messages; the engine counts those that are stored and decided
@@ -25,6 +27,8 @@ func newCounters(r *metrics.Registry) *counters {
 			"Records that RocketMQ consumers stepped over, because they are larger than a frame of theirs."),
 		declined: r.Counter("duolog_rocketmq_declined_messages_total",
 			"Messages that were read for RocketMQ consumers and did not match their SQL92 expressions."),
+		coldHeld: r.Counter("duolog_rocketmq_cold_pulls_held_total",
+			"Pulls of cold data that had to wait, because their group or their broker was over its threshold."),
 		unsigned: r.Counter("duolog_rocketmq_refused_signatures_total",
 			"Requests of RocketMQ clients whose signature is missing or does not fit."),
 		relayed: r.Counter("duolog_rocketmq_relayed_requests_total",

@@ -23,6 +23,10 @@ type Options struct {
 	AutoCreate bool
 	// NoAutoCreateGroups serves only those groups of consumers that were set up or that were there before (autoCreateSubscriptionGroup=false).
 	NoAutoCreateGroups bool
+	// NoOrderRoutes leaves ORDER_TOPIC_CONFIG out of routes (orderMessageEnable=false).
+	NoOrderRoutes bool
+	// ColdReads limit pulls of old messages.
+	ColdReads ColdReadOptions
 	// DefaultQueues is the number of queues that TBW102 shows per broker; a new topic gets this many or what the client
 	// asks for, whichever is less (defaultTopicQueueNums).
 	DefaultQueues int32
@@ -93,6 +97,7 @@ func DefaultOptions() Options {
 		ClientExpiry:     120 * time.Second,
 		FailureMemory:    2 * time.Minute,
 		LockExpiry:       60 * time.Second,
+		ColdReads:        ColdReadOptions{HotBytes: 1 << 30, GroupThreshold: 3 << 20, Threshold: 100 << 20},
 		MaxLocks:         1_000_000,
 
 		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15,

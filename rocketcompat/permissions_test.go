@@ -72,7 +72,8 @@ func TestEveryCodeAsks(t *testing.T) {
 		if got := codeOf(nobody.call(askAbout(code))); (got == remoting.NoPermission) == slices.Contains(open, code) && code != remoting.GiveUpPort {
 			t.Errorf("%v: %v without permission", code, got)
 		}
-		if slices.Contains([]remoting.RequestCode{remoting.GiveUpPort, remoting.OfferBackup, remoting.ReadBackup, remoting.UpdateBrokerConfig}, code) {
+		if slices.Contains([]remoting.RequestCode{remoting.GiveUpPort, remoting.OfferBackup, remoting.ReadBackup, remoting.UpdateBrokerConfig,
+			remoting.UpdateNameServerConfig, remoting.UpdateControllerConfig}, code) {
 			continue // refused for other reasons
 		}
 		if got := codeOf(root.call(askAbout(code))); got == remoting.NoPermission {

@@ -288,11 +288,15 @@ func (p *popper) try(ctx context.Context) error {
 	p.tried, p.bytes, p.left = len(p.messages), 0, 0
 	var under []popping
 	offset, holding := rand.IntN(len(p.queues)), false
+	byPriority := p.byPriority()
 	for i := range p.queues {
 		if len(p.messages)-p.tried >= p.queues[0].limit {
 			break
 		}
 		n := (offset + i) % len(p.queues)
+		if byPriority {
+			n = len(p.queues) - 1 - i
+		}
 		q := &p.queues[n]
 		at := popping{queue: q, first: len(p.messages)}
 		asked := p.acquisition(q, p.begin[n])

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -48,4 +49,10 @@ func (s *Send) takePriority() error {
 		s.Items[0].Properties = withoutProperty([]byte(encoded), propertyPriority)
 	}
 	return nil
+}
+
+// byPriority says that a pop looks through the queues from the last to the first, which is from the highest priority to the lowest (class
+// PopMessageProcessor).
+func (p *popper) byPriority() bool {
+	return !p.Ordered && p.queues[0].topic.Configs[image.MessageType] == image.PriorityMessages
 }

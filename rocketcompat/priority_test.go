@@ -40,3 +40,22 @@ func TestPriority(t *testing.T) {
 		t.Errorf("the client is told %q", answer.Remark)
 	}
 }
+
+func TestPopByPriority(t *testing.T) {
+	n := openNode(t, vfs.NewMemory(), nil)
+	c := dial(t, n.broker(), remoting.EncodingJSON)
+	wantCode(t, c.call(remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", "T").Field("readQueueNums", "4").Field("writeQueueNums", "4").
+		Field("attributes", "+message.type=PRIORITY")), remoting.Success)
+	for _, priority := range strings.Fields("1 3 0 2 3 1") {
+		wantCode(t, c.call(sendV2("T", 0, priority, "_SYS_MSG_PRIORITY_\x01"+priority+"\x02")), remoting.Success)
+	}
+	got := ""
+	for range 6 {
+		for _, m := range popAll(t, c, popRequest("g", "T", with("maxMsgNums", "1"))) {
+			got += string(m.Body)
+		}
+	}
+	if got != "332110" {
+		t.Errorf("the priorities come as %s", got)
+	}
+}

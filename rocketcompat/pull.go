@@ -157,7 +157,7 @@ func (f *Front) Pull(ctx context.Context, p *Pull) (Pulled, error) {
 	if err := f.afterPop(ctx, pull); err != nil {
 		return Pulled{}, err
 	}
-	pulled, err := pull.read(ctx, p.Offset)
+	pulled, err := pull.readLimited(ctx)
 	if err == nil && p.Suspend > 0 && pulled.Code == remoting.PullNotFound {
 		began := time.Now()
 		pulled, err = pull.wait(ctx, pulled)

@@ -68,7 +68,7 @@ func TestTopicsMadeByTools(t *testing.T) {
 	wantCode(t, create(0), remoting.InvalidParameter)
 	wantCode(t, create(5, with("perm", "8")), remoting.InvalidParameter)
 	wantCode(t, create(5, with("attributes", "+no.such.thing=1")), remoting.InvalidParameter)
-	wantCode(t, create(5, with("topic", "%RETRY%g")), remoting.InvalidParameter)
+	wantCode(t, create(5, with("topic", "SCHEDULE_TOPIC_XXXX")), remoting.InvalidParameter)
 	answer := c.call(remoting.NewRequest(remoting.GetTopicConfig).Field("topic", "made"))
 	if want := `{"attributes":{"message.type":"FIFO"},"order":false,"perm":6,"readQueueNums":5,"topicFilterType":"SINGLE_TAG","topicName":"made","topicSysFlag":0,"writeQueueNums":5}`; string(answer.Body) != want {
 		t.Errorf("config is %s, want %s", answer.Body, want)

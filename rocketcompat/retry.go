@@ -172,11 +172,13 @@ func (f *Front) countFailure(c *failure, duplicate bool) {
 	switch {
 	case duplicate:
 		f.counters.repeated.Inc()
+		return
 	case c.dead:
 		f.counters.dead.Inc()
 	default:
 		f.counters.retries.Inc()
 	}
+	f.countSentBack(c)
 }
 
 // failureTopic finds or creates the topic for the copy.

@@ -31,6 +31,9 @@ const (
 
 // orderConf is what was set for an order topic, "" if nothing was.
 func (f *Front) orderConf(topic string) string {
+	if f.options().NoOrderRoutes {
+		return ""
+	}
 	return f.routeNote(kvKey{orderNamespace, topic}.record())
 }
 

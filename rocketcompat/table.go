@@ -33,10 +33,7 @@ func refuses(code remoting.ResponseCode, sentence string) entry {
 	return entry{handle: h, note: fmt.Sprintf("answers %v: %s", code, sentence)}
 }
 
-const (
-	foreignBroker    = "the brokers of this cluster are registered in its own metadata; a foreign broker can't join it"
-	settingsAreFixed = "a name server has no settings of its own here: change those of the brokers (UPDATE_BROKER_CONFIG)"
-)
+const foreignBroker = "the brokers of this cluster are registered in its own metadata; a foreign broker can't join it"
 
 // table is every request code that is answered with more than REQUEST_CODE_NOT_SUPPORTED.
 var table = withUnserved(map[remoting.RequestCode]entry{
@@ -138,7 +135,7 @@ var table = withUnserved(map[remoting.RequestCode]entry{
 	remoting.DeleteACLConfig:          serves(deferred(deleteAccessConfig), ""),
 	remoting.GetBrokerClusterACLInfo:  serves(now(accessConfigVersion), ""),
 
-	remoting.UpdateBrokerConfig: serves(deferred(setBrokerConfig), "settings by either name; what is read at a start alone is refused"),
+	remoting.UpdateBrokerConfig: serves(deferred(setNodeConfig), "settings by either name; what is read at a start alone is refused"),
 
 	remoting.PutKVConfig:          serves(deferred(putKV), "ORDER_TOPIC_CONFIG is shown in routes").of(ofKVs),
 	remoting.GetKVConfig:          serves(deferred(getKV), "").of(ofKVs),
@@ -153,9 +150,9 @@ var table = withUnserved(map[remoting.RequestCode]entry{
 
 	remoting.GetBrokerRuntimeInfo:         serves(deferred(runtimeInfo), "there are no thread pools, and what would be theirs is 0").of(named),
 	remoting.GetBrokerConfig:              serves(now(brokerConfig), "every setting as it holds now, by its own name and by RocketMQ's"),
-	remoting.GetNameServerConfig:          serves(now(nameServerConfig), ""),
-	remoting.UpdateNameServerConfig:       refuses(remoting.NoPermission, settingsAreFixed),
-	remoting.ViewBrokerStatsData:          serves(now(brokerStats), "TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, BROKER_PUT_NUMS, BROKER_GET_NUMS").of(named),
+	remoting.GetNameServerConfig:          serves(now(nodeConfig), "the settings of the node"),
+	remoting.UpdateNameServerConfig:       serves(deferred(setNodeConfig), "as UPDATE_BROKER_CONFIG"),
+	remoting.ViewBrokerStatsData:          serves(now(brokerStats), "TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, GROUP_GET_SIZE, SNDBCK_PUT_NUMS, BROKER_PUT_NUMS, BROKER_GET_NUMS").of(named),
 	remoting.GetBrokerConsumeStats:        serves(deferred(brokerConsumeStats), "").of(named),
 	remoting.QueryConsumeQueue:            serves(deferred(queueEntries), "physicSize of a message in a batch is its share").of(named),
 	remoting.CleanExpiredConsumeQueue:     serves(deferred(clean), "a round of retention; it comes by itself, too").of(named),
@@ -170,7 +167,21 @@ var table = withUnserved(map[remoting.RequestCode]entry{
 	remoting.GetHasUnitSubTopicList:       serves(now(noUnits), "as GET_UNIT_TOPIC_LIST"),
 	remoting.GetHasUnitSubUnunitTopicList: serves(now(noUnits), "as GET_UNIT_TOPIC_LIST"),
 
-	remoting.SwitchTimerEngine: refuses(remoting.RequestCodeNotSupported, "there is one engine for timers"),
+	remoting.ControllerGetMetadataInfo:  serves(now(controllerMetadata), "the metadata quorum"),
+	remoting.ControllerGetSyncStateData: serves(now(syncStateSets), "a replica's broker id is the id of its node"),
+	remoting.GetBrokerEpochCache:        serves(deferred(brokerEpochs), "the terms of the broker's shard").of(named),
+	remoting.ControllerElectMaster:      serves(deferred(electMaster), "the replica becomes the preferred leader, too").of(ofController),
+	remoting.CleanBrokerData:            serves(deferred(cleanReplicas), "other nodes take the places of the replicas").of(ofController),
+	remoting.GetControllerConfig:        serves(now(nodeConfig), "the settings of the node"),
+	remoting.UpdateControllerConfig:     serves(deferred(setClusterConfig), "as UPDATE_BROKER_CONFIG, for all nodes"),
+
+	remoting.UpdateColdDataFlowConfig: serves(deferred(setColdThresholds), "sets the group's consume.cold.read.threshold"),
+	remoting.RemoveColdDataFlowConfig: serves(deferred(removeColdThreshold), ""),
+	remoting.GetColdDataFlowInfo:      serves(now(showColdReads), "").of(named),
+	remoting.SetCommitLogReadMode:     serves(deferred(setReadAhead), "sets log.read.ahead.enable of the node"),
+	remoting.ExportRocksDBConfig:      serves(deferred(exportConfigs), "to export/SHARD in the data directory of the broker's leader").of(named),
+
+	remoting.SwitchTimerEngine: refuses(remoting.RequestCodeNotSupported, "there is one engine for timers and nothing to switch; duolog delayed list shows what waits"),
 
 	remoting.RegisterBroker:            refuses(remoting.NoPermission, foreignBroker),
 	remoting.UnregisterBroker:          refuses(remoting.NoPermission, foreignBroker),

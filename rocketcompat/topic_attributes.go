@@ -23,7 +23,7 @@ var attributes = map[string]attribute{
 	image.MessageType: {image.MessageType, map[string]string{
 		image.NormalMessages: image.NormalMessages, image.FIFOMessages: image.FIFOMessages, image.DelayMessages: image.DelayMessages,
 		image.TransactionMessages: image.TransactionMessages, image.MixedMessages: image.MixedMessages, image.UnspecifiedMessages: image.UnspecifiedMessages,
-		"PRIORITY": image.MixedMessages, // any topic takes them
+		image.PriorityMessages: image.PriorityMessages,
 	}, "NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, MIXED and UNSPECIFIED are possible; " + noLiteTopics},
 	"queue.type":            {"", map[string]string{"SimpleCQ": ""}, "a topic's queues have one index, which describes batches, too; only SimpleCQ is possible"},
 	"reserve.time":          {"", map[string]string{"-1": ""}, "tiered storage is not served; " + image.RetentionMs + " says how long messages are kept, and only -1 is possible"},

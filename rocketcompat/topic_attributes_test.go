@@ -10,7 +10,7 @@ func TestAttributes(t *testing.T) {
 	for _, tc := range []struct{ change, value, sets, refused string }{
 		{"+message.type", "FIFO", "message.type=FIFO", ""},
 		{"+message.type", "UNSPECIFIED", "message.type=UNSPECIFIED", ""},
-		{"+message.type", "PRIORITY", "message.type=MIXED", ""},
+		{"+message.type", "PRIORITY", "message.type=PRIORITY", ""},
 		{"+message.type", "LITE", "", "a tag in place of the lite topic's name"},
 		{"-message.type", "", "message.type-", ""},
 		{"+cleanup.policy", "DELETE", "cleanup.policy=delete", ""},

@@ -106,6 +106,16 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 	img := f.cluster.Image()
 	broker, queues := f.addressedName(img, via), max(t.ReadQueues, t.WriteQueues)
 	have, ok := img.Resolve(t.Name)
+	if !ok && image.GroupTopic(t.Name) { // operators make these before the group first needs them; every broker has to have them
+		_, group, _ := strings.Cut(t.Name[1:], "%")
+		if err := checkGroup(group); err != nil {
+			return err
+		}
+		if have, err = controller.EnsureTopic(ctx, f.cluster, controller.NewTopic{Name: t.Name, Queues: perBroker(img, 1), Replicas: -1, Internal: true}, image.ByRocketMQ); err != nil {
+			return err
+		}
+		ok = true
+	}
 	if ok && have.Name == image.OffsetsTopic {
 		return refuse(remoting.InvalidParameter, "topic %q is a system topic and can't be changed", t.Name)
 	}

@@ -14,8 +14,11 @@ import (
 type traffic struct {
 	sent, delivered atomic.Int64 // messages of RocketMQ's clients
 
-	mu    sync.Mutex // guards the rest
-	rates *rates[flow]
+	sampling sync.Mutex // held while a sample is taken, before mu: an older sample would look like a reset
+
+	mu     sync.Mutex // guards the rest
+	rates  *rates[flow]
+	failed map[flow]amount // messages that groups sent back, which nothing else counts by topic
 	// The totals of messages written and read at the start of today and of yesterday, or at the first sample, for tools that show what came today.
 	today, yesterday map[image.ShardID][2]int64
 	day              int
@@ -38,6 +41,8 @@ const (
 	pullMissed
 	delayStored
 	delayDelivered
+	groupGot // what RocketMQ's consumers were given, with its bytes
+	groupSentBack
 	appended // this and the following: appends, by how long they took (rocketcore.AppendBounds)
 )
 
@@ -48,7 +53,7 @@ const everyGroup = "*"
 const maxFlows = 20_000
 
 func newTraffic() *traffic {
-	return &traffic{rates: newRates[flow](maxFlows), today: map[image.ShardID][2]int64{}, yesterday: map[image.ShardID][2]int64{}}
+	return &traffic{rates: newRates[flow](maxFlows), failed: map[flow]amount{}, today: map[image.ShardID][2]int64{}, yesterday: map[image.ShardID][2]int64{}}
 }
 
 // watchTraffic is the goroutine that takes samples.
@@ -67,6 +72,8 @@ func (f *Front) watchTraffic() {
 }
 
 func (f *Front) sampleTraffic() {
+	f.traffic.sampling.Lock()
+	defer f.traffic.sampling.Unlock()
 	img, now := f.cluster.Image(), f.now()
 	counters := map[flow]amount{}
 	add := func(k flow, by amount) {
@@ -86,6 +93,11 @@ func (f *Front) sampleTraffic() {
 			add(flow{shard: s.ID}, by)
 		})
 		f.countEvents(s.ID, store, func(e event, n int64) { counters[flow{shard: s.ID, event: e}] = amount{messages: n} })
+		for d := range store.Deliveries() {
+			if d.Group != "" {
+				add(flow{s.ID, image.UUID(d.Topic), d.Group, groupGot}, amount{d.Records, d.Bytes})
+			}
+		}
 		for _, group := range store.Groups() {
 			for _, p := range store.GroupOffsets(group) {
 				home, by := s.ID, amount{messages: int64(p.Offset)}
@@ -109,7 +121,29 @@ func (f *Front) sampleTraffic() {
 			t.today[s.ID] = [2]int64{counters[flow{shard: s.ID}].messages, counters[flow{shard: s.ID, group: everyGroup}].messages}
 		}
 	}
+	for k, n := range t.failed {
+		if _, ok := img.TopicByID(k.topic); ok {
+			counters[k] = n
+		} else {
+			delete(t.failed, k)
+		}
+	}
 	t.rates.sample(now.UnixMilli(), counters)
+}
+
+// countSentBack counts a failure under the topic in which the message was first.
+func (f *Front) countSentBack(c *failure) {
+	k := flow{c.shard.ID, image.UUID(c.origin.queue.Topic), c.group, groupSentBack}
+	name, _ := c.message.Property(propertyRetryTopic)
+	if first, ok := f.resolve(f.cluster.Image(), name); ok {
+		k.topic = first.ID
+	}
+	t := f.traffic
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n, known := t.failed[k]; known || len(t.failed) < maxFlows {
+		t.failed[k] = amount{messages: n.messages + 1}
+	}
 }
 
 // countEvents counts the events on a shard.
@@ -129,6 +163,7 @@ func (f *Front) countEvents(id image.ShardID, store *rocketcore.Store, count fun
 type pulls struct {
 	found, missed atomic.Int64
 	longest       atomic.Int64 // ns
+	cold          coldReads
 }
 
 func (f *Front) pullsOf(id image.ShardID) *pulls {

@@ -5,17 +5,16 @@ import "github.com/duolog/duolog/protocol/remoting"
 // What Apache RocketMQ has and this broker has not, and what to do instead: users read these sentences in the answers of its tools.
 const (
 	unusedCode     = "the code has a name, and no broker of Apache RocketMQ serves it either"
-	noColdData     = "reads of old data are not throttled, and files are not mapped into memory"
 	toClients      = "brokers send it to clients, not the other way round"
-	noController   = "there is no controller: the nodes elect leaders by themselves; duolog quorum status and duolog node list show them"
+	noController   = "Apache's brokers and controllers say this to each other; nodes elect their leaders by Raft, and mqadmin getSyncStateSet shows them"
 	noContainer    = "a node is no container of brokers: start another node, which joins the cluster (duolog start)"
-	noSlaves       = "there are no slaves that could be told so: replicas follow their leader by the log"
+	noSlaves       = "replicas catch up by themselves, by Raft; mqadmin haStatus shows how far they are"
 	noWhiteList    = "no address is let in without a signature; a rule may be for an address: duolog acl add NAME read topic:orders --host 10.0.0.7"
 	noPopStore     = "what consumers have popped is state of the log, in one place: duolog group describe shows it"
 	noPeek         = "popped messages can't be looked at without being taken: pull them, which takes nothing"
 	noStaticTopics = "there are no static topics: create an ordinary one, whose queues stay where they are"
 	noLiteTopics   = "lite topics are not served: use an ordinary topic, and a tag in place of the lite topic's name"
-	noRocksDB      = "nothing is kept in RocksDB here; mqadmin exportMetadata shows topics and groups"
+	noRocksDB      = "nothing is kept in RocksDB here; mqadmin queryCq shows the index of a queue"
 )
 
 // unserved are the codes of each.
@@ -26,19 +25,13 @@ var unserved = map[string][]remoting.RequestCode{
 		remoting.ResetConsumerOffsetInBroker, remoting.AdjustConsumerThreadPool, remoting.WhoConsumeTheMessage,
 		remoting.RegisterFilterServer, remoting.RegisterMessageFilterClass,
 	},
-	noColdData: {
-		remoting.UpdateColdDataFlowConfig, remoting.RemoveColdDataFlowConfig, remoting.GetColdDataFlowInfo,
-		remoting.SetCommitLogReadMode,
-	},
 	toClients: {
 		remoting.NotifyConsumerIDsChanged, remoting.ResetConsumerClientOffset, remoting.GetConsumerStatusFromClient,
 		remoting.PushReplyMessageToClient,
 	},
 	noController: {
-		remoting.ControllerAlterSyncStateSet, remoting.ControllerElectMaster, remoting.ControllerRegisterBroker,
-		remoting.ControllerGetReplicaInfo, remoting.ControllerGetMetadataInfo, remoting.ControllerGetSyncStateData,
-		remoting.GetBrokerEpochCache, remoting.NotifyBrokerRoleChanged, remoting.UpdateControllerConfig, remoting.GetControllerConfig,
-		remoting.CleanBrokerData, remoting.ControllerGetNextBrokerID, remoting.ControllerApplyBrokerID, remoting.BrokerCloseChannel,
+		remoting.ControllerAlterSyncStateSet, remoting.ControllerRegisterBroker, remoting.ControllerGetReplicaInfo, remoting.NotifyBrokerRoleChanged,
+		remoting.ControllerGetNextBrokerID, remoting.ControllerApplyBrokerID, remoting.BrokerCloseChannel,
 		remoting.CheckNotActiveBroker, remoting.GetBrokerLiveInfo, remoting.GetSyncStateData, remoting.RaftBrokerHeartBeatEvent,
 	},
 	noContainer: {
@@ -65,7 +58,7 @@ var unserved = map[string][]remoting.RequestCode{
 		remoting.GetLiteGroupInfo, remoting.TriggerLiteDispatch,
 	},
 	noRocksDB: {
-		remoting.CheckRocksDBProgress, remoting.ExportRocksDBConfig,
+		remoting.CheckRocksDBProgress,
 	},
 }
 

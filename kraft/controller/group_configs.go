@@ -23,6 +23,8 @@ const (
 	ForbiddenTopics = "consume.forbidden.topics"
 	// PopTopics are those whose messages it gets by POP (request SET_MESSAGE_REQUEST_MODE); see PopTopic.
 	PopTopics = "consume.pop.topics"
+	// ColdReadThreshold is how many bytes of cold data it may pull in five seconds (request UPDATE_COLD_DATA_FLOW_CTR_CONFIG).
+	ColdReadThreshold = "consume.cold.read.threshold"
 	// MembersNotify says whether members are told when others come and go (notifyConsumerIdsChangedEnable).
 	MembersNotify = "members.notify.enable"
 	// RetryMax is after how many failed retries a message is a dead letter (retryMaxTimes).
@@ -78,6 +80,9 @@ var groupConfigs = newConfigTable([]ConfigDef{
 		Name: PopTopics, Type: TypeList, check: since(leasesLevel, checkPopTopics, notKnownYet),
 		Doc: "Topics whose messages the group's RocketMQ consumers get by POP, if they let the broker share them out. With TOPIC:2 each consumer shares its queues " +
 			"with the next two, else all share all.",
+	}, {
+		Name: ColdReadThreshold, perBroker: true, Type: TypeLong, optional: true, check: since(coldReadsLevel, whole(64, 0), notKnownYet),
+		Doc: "How many bytes of cold data the group's RocketMQ consumers may pull from a broker in five seconds, in place of rocketmq.cold.read.group.threshold.",
 	}, {
 		Name: MembersNotify, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
 		Doc: "Whether RocketMQ consumers are told at once when members of their group come and go.",

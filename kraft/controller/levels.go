@@ -58,6 +58,12 @@ const (
 	// The metadata has quotas.
 	quotasLevel = 8
 
+	// Groups have limits of cold reads.
+	coldReadsLevel = 8
+
+	// Topics may be of message.type=PRIORITY.
+	prioritiesLevel = 8
+
 	// FeatureLevel is the highest that this version knows.
 	FeatureLevel = 8
 )

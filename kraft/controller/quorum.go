@@ -191,7 +191,7 @@ func (c *RemoveNode) decide(d *draft) any {
 			}
 			continue
 		}
-		next := substitute(d.img, s, c.Node)
+		next := Substitute(d.img, s, c.Node)
 		if next == nil {
 			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and there is no other node that could take its place", c.Node, s.Name)
 		}
@@ -208,9 +208,9 @@ func (c *RemoveNode) decide(d *draft) any {
 	return nil
 }
 
-// substitute gives the place of a shard's replica to another node, one in a rack of its own that was not drained if there is; nil if there is
+// Substitute gives the place of a shard's replica to another node, one in a rack of its own that was not drained if there is; nil if there is
 // none.
-func substitute(img *image.Image, s *image.Shard, gone image.NodeID) *image.Shard {
+func Substitute(img *image.Image, s *image.Shard, gone image.NodeID) *image.Shard {
 	replicas := map[image.NodeID]int{}
 	for other := range img.Shards() {
 		for _, r := range other.Replicas {

@@ -66,9 +66,10 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Doc: "With CreateTime, how many milliseconds a record's time may lie after the broker's.",
 	}, {
 		Name: image.MessageType, Type: TypeString, Default: image.NormalMessages,
-		check: since(configsLevel, oneOf(append(messageTypes, image.UnspecifiedMessages)...), oneOf(messageTypes...)),
+		check: since(prioritiesLevel, oneOf(append(messageTypes, image.UnspecifiedMessages, image.PriorityMessages)...),
+			since(configsLevel, oneOf(append(messageTypes, image.UnspecifiedMessages)...), oneOf(messageTypes...))),
 		Doc: "The kind of RocketMQ messages that the topic takes. Where a topic itself says NORMAL, headers of Kafka records are data and delay " +
-			"nothing.",
+			"nothing. With PRIORITY, consumers that pop get higher priorities first.",
 	}, {
 		Name: image.Alias, Type: TypeString, optional: true, check: checkAlias,
 		Doc: "The name RocketMQ clients use for a topic whose own name they can't spell.",

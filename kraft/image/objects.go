@@ -175,6 +175,15 @@ func (s *Shard) KeptOn(node NodeID) (Replica, bool) {
 	return on(node, s.Retiring)
 }
 
+// Nodes are those of the desired replicas, the preferred leader first.
+func (s *Shard) Nodes() []NodeID {
+	nodes := make([]NodeID, len(s.Replicas))
+	for i, r := range s.Replicas {
+		nodes[i] = r.Node
+	}
+	return nodes
+}
+
 // Lags says that a replica is behind, as the shard's leader told last.
 func (s *Shard) Lags(r Replica) bool { return slices.Contains(s.Behind, r.ID) }
 

@@ -54,6 +54,7 @@ const (
 	FIFOMessages        = "FIFO"
 	DelayMessages       = "DELAY"
 	TransactionMessages = "TRANSACTION"
+	PriorityMessages    = "PRIORITY"
 	MixedMessages       = "MIXED"
 	UnspecifiedMessages = "UNSPECIFIED" // nobody has said which
 )

@@ -121,3 +121,19 @@ const PartitionField = "partition"
 // PartitionsField asks GET_ROUTEINFO_BY_TOPIC, if it is true, for the same field in the answer: for each broker the numbers that Kafka's clients have
 // for its queues, in the queues' order, as JSON.
 const PartitionsField = "partitions"
+
+// ColdReads has the limits of cold reads, and what groups have used of them (class ColdDataCgCtrService, request code 2003).
+type ColdReads struct {
+	Groups         map[string]ColdRead `json:"runtimeTable"`
+	Thresholds     map[string]int64    `json:"configTable"`
+	GroupThreshold int64               `json:"cgColdReadThreshold"`
+	Threshold      int64               `json:"globalColdReadThreshold"`
+	Bytes          int64               `json:"globalAcc"`
+}
+
+// ColdRead is what one group has read in the current period. Times are in ms.
+type ColdRead struct {
+	Bytes int64 `json:"coldAcc"`
+	First int64 `json:"createTimeMills"`
+	Last  int64 `json:"lastColdReadTimeMills"`
+}

@@ -42,6 +42,11 @@ const (
 	NotLeaderForQueue         ResponseCode = 501
 	IllegalOperation          ResponseCode = 604
 	GoAway                    ResponseCode = 1500
+
+	ControllerUnknownBroker     ResponseCode = 2008
+	ControllerInvalidClean      ResponseCode = 2009
+	ControllerMasterStillExists ResponseCode = 2011
+	ControllerElectionFailed    ResponseCode = 2012
 )
 
 var responseNames = map[ResponseCode]string{
@@ -80,6 +85,11 @@ var responseNames = map[ResponseCode]string{
 	NotLeaderForQueue:         "NOT_LEADER_FOR_QUEUE",
 	IllegalOperation:          "ILLEGAL_OPERATION",
 	GoAway:                    "GO_AWAY",
+
+	ControllerUnknownBroker:     "CONTROLLER_BROKER_METADATA_NOT_EXIST",
+	ControllerInvalidClean:      "CONTROLLER_INVALID_CLEAN_BROKER_METADATA",
+	ControllerMasterStillExists: "CONTROLLER_MASTER_STILL_EXIST",
+	ControllerElectionFailed:    "CONTROLLER_ELECT_MASTER_FAILED",
 }
 
 // String returns the upstream name of the code, or its number.

@@ -101,6 +101,8 @@ func messageTypes(config string) []v2.MessageType {
 		return []v2.MessageType{v2.MessageType_DELAY}
 	case image.TransactionMessages:
 		return []v2.MessageType{v2.MessageType_TRANSACTION}
+	case image.PriorityMessages:
+		return []v2.MessageType{priorityMessage}
 	}
 	return []v2.MessageType{v2.MessageType_NORMAL, v2.MessageType_FIFO, v2.MessageType_DELAY, v2.MessageType_TRANSACTION, priorityMessage}
 }

@@ -1,0 +1,261 @@
+package broker
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/remoting"
+)
+
+// ask sends a request with a body and pairs of fields to the name server. It returns the answer, or the refusal as text.
+func (a *admin) ask(code remoting.RequestCode, body string, fields ...string) (*remoting.Command, string) {
+	r := remoting.NewRequest(code)
+	r.Body = []byte(body)
+	for pair := range slices.Chunk(fields, 2) {
+		r.Field(pair[0], pair[1])
+	}
+	answer, err := a.client.Ask(patience(a.t), r)
+	return answer, errorText(err)
+}
+
+// body is ask for what has to succeed.
+func (a *admin) body(code remoting.RequestCode, body string, fields ...string) string {
+	a.t.Helper()
+	answer, refusal := a.ask(code, body, fields...)
+	if refusal != "" {
+		a.t.Fatalf("%v: %s", code, refusal)
+	}
+	return string(answer.Body)
+}
+
+func (a *admin) syncStateSet(broker string) remoting.SyncStateSet {
+	a.t.Helper()
+	var sets remoting.SyncStateSets
+	must.OK(a.t, json.Unmarshal([]byte(a.body(remoting.ControllerGetSyncStateData, `["`+broker+`"]`)), &sets))
+	return sets.Brokers[broker]
+}
+
+// An operator moves a broker's master and replaces a replica that is gone. Leaders may also change by themselves, so requests are repeated until they act.
+func TestElectMasterAndCleanReplica(t *testing.T) {
+	options := threeNodes(t)
+	a := newAdmin(t, openTogether(t, options))
+	name := a.brokers[0].Name
+	shard := func() *image.Shard {
+		s, _ := a.nodes[0].meta.Image().ShardByName(name)
+		return s
+	}
+	await(t, "the controller has three voters", func() bool {
+		answer, refusal := a.ask(remoting.ControllerGetMetadataInfo, "")
+		if refusal != "" {
+			return false
+		}
+		voters, _ := answer.Fields.Get("peers")
+		return strings.Count(voters, ":127.0.0.1:") == 3
+	})
+	var to image.NodeID
+	var epoch string
+	await(t, "a follower is elected", func() bool {
+		s := shard()
+		to = slices.DeleteFunc(s.Nodes()[1:], func(id image.NodeID) bool { return id == s.Leader })[0]
+		answer, refusal := a.ask(remoting.ControllerElectMaster, "", "brokerName", name, "brokerId", fmt.Sprint(to))
+		if refusal == "" {
+			epoch, _ = answer.Fields.Get("masterEpoch")
+		}
+		return refusal == ""
+	})
+	await(t, "it is the master, and preferred", func() bool {
+		set := a.syncStateSet(name)
+		return set.Master == int64(to) && len(set.InSync) == 3 && shard().Replicas[0].Node == to
+	})
+	await(t, "the commitlog has its epoch", func() bool {
+		answer, refusal := a.ask(remoting.GetBrokerEpochCache, "", "bname", name)
+		if refusal != "" {
+			return false
+		}
+		var shown remoting.BrokerEpochs
+		must.OK(t, json.Unmarshal(answer.Body, &shown))
+		elected, err := strconv.Atoi(epoch)
+		must.OK(t, err)
+		i := slices.IndexFunc(shown.Epochs, func(e remoting.BrokerEpoch) bool { return int(e.Epoch) >= elected })
+		return i > 0 && shown.Epochs[i-1].Start < shown.Epochs[i].Start && shown.Epochs[i-1].End == shown.Epochs[i].Start
+	})
+
+	open(t, another(t, options[0], 4))
+	await(t, "the new node has a shard", func() bool {
+		return slices.ContainsFunc(slices.Collect(a.nodes[0].meta.Image().Shards()), func(s *image.Shard) bool { return s.Replicas[0].Node == 4 })
+	})
+	if n := a.nodes[0].meta.Image().ShardCount(); n != 4 {
+		t.Errorf("four nodes have %d shards: the former master must get no new one", n)
+	}
+	gone := a.nodes[2].id()
+	must.OK(t, a.nodes[2].Close())
+	await(t, "the stopped replica is shown", func() bool {
+		return slices.Contains(a.syncStateSet(name).NotInSync, remoting.BrokerReplica{Broker: name, ID: int64(gone)})
+	})
+	await(t, "node 4 has its place", func() bool {
+		a.ask(remoting.CleanBrokerData, "", "brokerName", name, "brokerControllerIdsToClean", fmt.Sprint(gone))
+		return !slices.Contains(shard().Nodes(), gone) && slices.Contains(shard().Nodes(), 4)
+	})
+}
+
+func TestRefusalsOfTools(t *testing.T) {
+	b := open(t, testOptions(vfs.NewMemory()))
+	a := newAdmin(t, []*Broker{b})
+	self := fmt.Sprint(b.id())
+	for _, tt := range []struct {
+		code   remoting.RequestCode
+		body   string
+		fields []string
+		want   string
+	}{
+		{remoting.ControllerElectMaster, "", []string{"brokerId", self}, "already"},
+		{remoting.ControllerElectMaster, "", []string{"brokerId", "4294967297"}, "has no replica"},
+		{remoting.ControllerElectMaster, "", []string{"clusterName", "other"}, `not "other"`},
+		{remoting.ControllerElectMaster, "", []string{"brokerName", "other"}, `no broker "other"`},
+		{remoting.CleanBrokerData, "", nil, "as a whole"},
+		{remoting.CleanBrokerData, "", []string{"brokerControllerIdsToClean", self}, "stop it first"},
+		{remoting.CleanBrokerData, "", []string{"brokerControllerIdsToClean", self, "isCleanLivingBroker", "true"}, "no other node"},
+		{remoting.ControllerGetSyncStateData, "{", nil, "body"},
+		{remoting.UpdateControllerConfig, "enableElectUncleanMaster=true", nil, "Raft"},
+		{remoting.SetCommitLogReadMode, "", []string{"READ_AHEAD_MODE", "2"}, "must be 0"},
+		{remoting.ExportRocksDBConfig, "", []string{"configType", "topics;users"}, "must name"},
+	} {
+		if _, got := a.ask(tt.code, tt.body, append([]string{"brokerName", a.brokers[0].Name}, tt.fields...)...); !strings.Contains(got, tt.want) {
+			t.Errorf("%v %v: %q, want %q", tt.code, tt.fields, got, tt.want)
+		}
+	}
+}
+
+func TestConfigsOfNameServerAndController(t *testing.T) {
+	b := open(t, testOptions(vfs.NewMemory()))
+	a := newAdmin(t, []*Broker{b})
+	ensure(t, b, "T", 1)
+	a.body(remoting.PutKVConfig, "", "namespace", "ORDER_TOPIC_CONFIG", "key", "T", "value", "broker-0:1")
+	for _, on := range []bool{false, true} {
+		line := fmt.Sprintf("orderMessageEnable=%t\n", on)
+		a.body(remoting.UpdateNameServerConfig, line)
+		route := a.body(remoting.GetRouteInfoByTopic, "", "topic", "T")
+		if strings.Contains(route, "broker-0:1") != on || !strings.Contains(a.body(remoting.GetNameServerConfig, ""), line) {
+			t.Errorf("%q does not hold; the route is %s", line, route)
+		}
+	}
+	const line = "auto.leader.rebalance.enable=false\n"
+	a.body(remoting.UpdateControllerConfig, line)
+	if !b.now().KeepLeaders || len(b.meta.Image().NodeSettings(image.NoNode)) != 1 || !strings.Contains(a.body(remoting.GetControllerConfig, ""), line) {
+		t.Errorf("%q does not hold for all nodes", line)
+	}
+}
+
+func TestExportAsJSON(t *testing.T) {
+	o := testOptions(vfs.NewMemory())
+	b := open(t, o)
+	a := newAdmin(t, []*Broker{b})
+	must.OK(t, put(t, b, ensure(t, b, "T", 1), 0))
+	a.body(remoting.UpdateConsumerOffset, "", "consumerGroup", "g", "topic", "T", "queueId", "0", "commitOffset", "1")
+	a.body(remoting.ExportRocksDBConfig, "", "configType", "topics;subscriptionGroups;consumerOffsets;")
+	for name, want := range map[string]string{"topics.json": `"topicName":"T"`, "subscriptionGroup.json": `"groupName":"g"`, "consumerOffset.json": `"T@g":{"0":1}`} {
+		got, err := vfs.ReadFile(o.FS, path.Join(o.DataDir, "export/0", name), 1<<20)
+		if err != nil || !strings.Contains(string(got), want) {
+			t.Errorf("%s lacks %s: %s, %v", name, want, got, err)
+		}
+	}
+	must.OK(t, b.Close())
+	open(t, o) // the folder does not disturb a start
+}
+
+// advisedFS notes whether the last advice about one of its files was not to read ahead.
+type advisedFS struct {
+	vfs.FS
+	random atomic.Bool
+}
+
+type advisedFile struct {
+	vfs.File
+	fs *advisedFS
+}
+
+func (fs *advisedFS) Create(name string) (vfs.File, error) {
+	f, err := fs.FS.Create(name)
+	return advisedFile{f, fs}, err
+}
+
+func (fs *advisedFS) OpenReadWrite(name string) (vfs.File, error) {
+	f, err := fs.FS.OpenReadWrite(name)
+	return advisedFile{f, fs}, err
+}
+
+func (f advisedFile) SetReadAhead(on bool) error {
+	f.fs.random.Store(!on)
+	return nil
+}
+
+func TestReadAheadMode(t *testing.T) {
+	fs := &advisedFS{FS: vfs.NewMemory()}
+	b := open(t, testOptions(fs))
+	a := newAdmin(t, []*Broker{b})
+	must.OK(t, put(t, b, ensure(t, b, "T", 1), 0))
+	store, _ := b.shards.store(0)
+	place, err := store.Log().Locate(store.Log().Applied())
+	must.OK(t, err)
+	for _, mode := range []string{"1", "0"} {
+		a.body(remoting.SetCommitLogReadMode, "", "READ_AHEAD_MODE", mode)
+		must.OK(t, store.Log().ReadAt(place, 0, nil))
+		if fs.random.Load() != (mode == "1") {
+			t.Errorf("mode %s has not reached the segment's file", mode)
+		}
+	}
+}
+
+// Tools go from broker to broker. What all were told is kept once, and must still go from one broker at a time.
+func TestGroupSettingsGoBrokerByBroker(t *testing.T) {
+	a := newAdmin(t, openTogether(t, threeNodes(t)))
+	tell := func(broker int, code remoting.RequestCode, body string) (answer *remoting.Command) {
+		await(t, code.String(), func() bool {
+			r := remoting.NewRequest(code).Field("groupName", "g")
+			r.Body = []byte(body)
+			var err error
+			answer, err = a.client.AskBroker(patience(t), a.brokers[broker], r)
+			return err == nil
+		})
+		a.catchUp()
+		return answer
+	}
+	ensure(t, a.nodes[0], "T", 3)
+	tell(0, remoting.SetMessageRequestMode, `{"topic":"T","consumerGroup":"g","mode":"POP"}`)
+	for i := range a.brokers {
+		tell(i, remoting.UpdateColdDataFlowConfig, "g=7")
+	}
+	for removed := range a.brokers {
+		tell(removed, remoting.RemoveColdDataFlowConfig, "g")
+		for i := range a.brokers {
+			if shown := tell(i, remoting.GetColdDataFlowInfo, "").Body; strings.Contains(string(shown), `"g":7`) != (i > removed) {
+				t.Errorf("after the removal on broker %d, broker %d shows %s", removed, i, shown)
+			}
+		}
+	}
+	tell(0, remoting.DeleteSubscriptionGroup, "")
+	if shown := tell(0, remoting.GetAllSubscriptionGroupConfig, "").Body; strings.Contains(string(shown), `"g"`) {
+		t.Errorf("a deleted group that popped is still listed: %s", shown)
+	}
+}
+
+func TestOperatorsMakeTopicsOfGroups(t *testing.T) {
+	a := newAdmin(t, []*Broker{open(t, testOptions(vfs.NewMemory()))})
+	for _, name := range []string{"%RETRY%shop%g", "%DLQ%g"} {
+		if a.must(0, setTopic(name, 2, 6)); a.route(name) != "0:2/2/6" {
+			t.Errorf("%s has the route %s", name, a.route(name))
+		}
+	}
+	if code := a.tell(0, setTopic("%DLQ%", 1, 6)); code != remoting.InvalidParameter {
+		t.Errorf("dead letters of no group: %v", code)
+	}
+}

@@ -1,0 +1,35 @@
+package rocketcompat
+
+import (
+	"testing"
+
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/protocol/remoting"
+)
+
+// The exporter asks for each group how many bytes it got, and how many messages it sent back.
+func TestStatsOfGroups(t *testing.T) {
+	n := openNode(t, vfs.NewMemory(), nil)
+	n.topic("T", 1)
+	c := dial(t, n.broker(), remoting.EncodingJSON)
+	n.front.sampleTraffic()
+	for range 3 {
+		wantCode(t, c.call(sendV2("T", 0, "12345", "")), remoting.Success)
+	}
+	first := messages(t, c.call(pullRequest("T", 0, 0)))[0]
+	for range 2 { // the same failure counts once
+		wantCode(t, c.call(remoting.NewRequest(remoting.ConsumerSendMessageBack).IntField("offset", first.PhysicalOffset).Field("group", "cg").
+			Field("delayLevel", "0")), remoting.Success)
+	}
+	n.front.sampleTraffic()
+	for name, want := range map[string]int64{"GROUP_GET_SIZE": 15, "SNDBCK_PUT_NUMS": 1} {
+		answer := c.call(remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", name).Field("statsKey", "T@cg"))
+		wantCode(t, answer, remoting.Success)
+		var stats remoting.BrokerStats
+		must.OK(t, remoting.DecodeBody(answer.Body, &stats))
+		if stats.Day.Sum != want {
+			t.Errorf("%s is %d, want %d", name, stats.Day.Sum, want)
+		}
+	}
+}
