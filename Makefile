@@ -63,6 +63,12 @@ access-test: build ## nine clients try every listener and mechanism with right, 
 	$(GO) run ./test/lab access -binary $(BIN) $(ACCESSFLAGS)
 	$(GO) run ./test/lab conformance -binary $(BIN) -signed
 
+mqadmin: build ## every verb of Apache's mqadmin against four nodes and against Apache RocketMQ; writes the table of docs/compatibility-rocketmq.md
+	$(GO) run ./test/lab mqadmin -binary $(BIN)
+
+bench-filtering: build ## the CPU that filters by tag and by SQL92 cost Apache RocketMQ and us, for each message
+	$(GO) run ./test/lab filtering -binary $(BIN)
+
 client-suites: build ## the tests that the authors of franz-go, sarama and librdkafka wrote for their clients, against clusters; librdkafka's need a C++ compiler
 	$(GO) run ./test/lab suites -binary $(BIN) $(SUITESFLAGS)
 

@@ -16,6 +16,7 @@ import (
 	"github.com/duolog/duolog/test/lab/demo"
 	"github.com/duolog/duolog/test/lab/differential"
 	"github.com/duolog/duolog/test/lab/docker"
+	"github.com/duolog/duolog/test/lab/filtering"
 	"github.com/duolog/duolog/test/lab/readme"
 	"github.com/duolog/duolog/test/lab/suites"
 )
@@ -32,6 +33,8 @@ var commands = []struct {
 	{"starts", "start an empty node again and again", runStarts},
 	{"conformance", "clients that others wrote judge a broker", conformance.Run},
 	{"ecosystem", "programs of Kafka's world that need compacted topics judge a broker", conformance.RunEcosystem},
+	{"mqadmin", "every verb of mqadmin against us and Apache RocketMQ", conformance.RunVerbs},
+	{"filtering", "what filters cost Apache RocketMQ and us for each message", filtering.Run},
 	{"differential", "where our answers differ from Apache Kafka's, field by field", differential.Run},
 	{"access", "every listener, mechanism and kind of credentials, compared with the originals' answers", access.Run},
 	{"suites", "the tests that authors of Kafka clients wrote for these", suites.Run},

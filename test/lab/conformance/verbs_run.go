@@ -1,0 +1,133 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/duolog/duolog/test/harness/clients"
+	"github.com/duolog/duolog/test/harness/node"
+	"github.com/duolog/duolog/test/harness/peers"
+)
+
+// RunVerbs runs every verb of Apache's mqadmin against a cluster of ours and against Apache RocketMQ, and writes what they did into the manual.
+func RunVerbs(ctx context.Context, args []string) (err error) {
+	f := flag.NewFlagSet("mqadmin", flag.ExitOnError)
+	binary := f.String("binary", "bin/duolog", "the node's binary")
+	cache := f.String("cache", ".cache/conformance", "where Apache RocketMQ is installed")
+	page := f.String("page", "docs/compatibility-rocketmq.md", "the page that gets the table")
+	logs := f.String("logs", "bin", "the folder that gets all that mqadmin prints, in a file for each cluster")
+	_ = f.Parse(args) // ends the program if it fails
+	home, err := clients.Install(ctx, clients.Servers, *cache, os.Stdout)
+	if err != nil {
+		return err
+	}
+	classes := filepath.Join(home.Dir, "programs", "mqadmin")
+	if err := compileJava(ctx, "programs/mqadmin", classes, home.RocketMQ); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "duolog-mqadmin-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	apache, err := peers.StartControlledRocketMQ(ctx, home, filepath.Join(dir, "apache"), "enableLmq=true", "enableMultiDispatch=true",
+		"authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider",
+		"authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = apache.Stop() }() // its data is thrown away, also if it has to be killed
+	nodes, err := startForVerbs(ctx, *binary, filepath.Join(dir, "duolog"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, node.StopAll(nodes)) }()
+
+	var results [2][]verbResult
+	var g errgroup.Group
+	for i, vars := range []map[string]string{{
+		"name": "duolog", "namesrv": nodes[0].NameServer, "controller": nodes[0].NameServer, "export": "node-1/export/0",
+		"controllerKey": "auto.leader.rebalance.enable", "parentType": "NORMAL",
+	}, {
+		"name": "apache", "namesrv": apache.NameServer.Address, "controller": apache.Controller, "export": "master/store/config",
+		"controllerKey": "notifyBrokerRoleChanged", "parentType": "LITE", "bind": "--attributes\t+lite.bind.topic=parent",
+	}} {
+		vars["dir"], vars["source"] = filepath.Join(dir, vars["name"]), apache.Slave.Address
+		g.Go(func() (err error) {
+			results[i], err = playVerbs(ctx, classes+":"+home.RocketMQ+"/*", vars, filepath.Join(*logs, "mqadmin-"+vars["name"]+".log"))
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return writeVerbs(*page, results[0], results[1])
+}
+
+// startForVerbs starts four nodes, so that one can take the place of a replica.
+func startForVerbs(ctx context.Context, binary, dir string) ([]*node.Node, error) {
+	key := filepath.Join(dir, "passwords.key")
+	if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(key, []byte("the key of the run of mqadmin"), 0o600)); err != nil {
+		return nil, err
+	}
+	controllers, err := node.FreeAddresses(4)
+	if err != nil {
+		return nil, err
+	}
+	members, err := node.Members(node.Options{Binary: binary, DataDir: dir, Args: []string{
+		fmt.Sprintf("--controller-quorum-voters=1@%s,2@%s,3@%s", controllers[0], controllers[1], controllers[2]),
+		"--cluster-name=DefaultCluster", "--rocketmq-password-key-file=" + key,
+		"--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "--super-users=User:ANONYMOUS",
+	}}, controllers)
+	if err != nil {
+		return nil, err
+	}
+	return node.StartAll(ctx, members)
+}
+
+// verbResult is how a verb's steps ended on one cluster.
+type verbResult struct {
+	output string // of the last step
+	err    error
+}
+
+func playVerbs(ctx context.Context, classPath string, vars map[string]string, logFile string) (results []verbResult, err error) {
+	log, err := os.Create(logFile)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	s, err := startShell(ctx, classPath, vars, log)
+	if err != nil {
+		return nil, err
+	}
+	known, err := s.run("verbs")
+	if err != nil {
+		return nil, err
+	}
+	var played []string
+	for _, v := range verbs {
+		output, err := s.play(v.steps)
+		results, played = append(results, verbResult{output, err}), append(played, v.name)
+		if err != nil {
+			fmt.Printf("%-7s %v\n", vars["name"], err)
+		}
+	}
+	if slices.Sort(played); !slices.Equal(played, slices.Sorted(strings.FieldsSeq(known))) {
+		return nil, fmt.Errorf("the verbs that were run are not those of mqadmin: %v", strings.Fields(known))
+	}
+	return results, ctx.Err()
+}
