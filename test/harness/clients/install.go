@@ -35,6 +35,8 @@ type Home struct {
 
 	RocketMQTools string // the folder with the jars of mqadmin
 
+	RocketMQSpring string // the folder with the jars of Spring Boot and rocketmq-spring
+
 	RocketMQ string // the folder with the jars of Apache RocketMQ; only with Servers
 
 	// Only with Ecosystem:
@@ -81,6 +83,7 @@ var table = []recipe{
 	{"RocketMQ's client 5", []Scope{Clients}, "rocketmq-client-5", "pom.xml", copyJars},
 	{"RocketMQ's gRPC client", []Scope{Clients}, "rocketmq-client-grpc", "pom.xml", copyJars},
 	{"RocketMQ's tools", []Scope{Clients}, "rocketmq-tools", "pom.xml", copyJars},
+	{"rocketmq-spring", []Scope{Clients}, "rocketmq-spring", "pom.xml", copyJars},
 	{"Apache RocketMQ", []Scope{Servers}, "rocketmq", "pom.xml", copyJars},
 	{"Kafka's ecosystem", []Scope{Ecosystem}, "ecosystem", "pom.xml", copyJars},
 	{"Spring for Kafka", []Scope{Ecosystem}, "spring", "pom.xml", copyJars},
@@ -132,7 +135,7 @@ func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (
 		RocketMQ: filepath.Join(dir, "rocketmq/jars"), RocketMQ4: filepath.Join(dir, "rocketmq-client-4/jars"),
 		RocketMQ5: filepath.Join(dir, "rocketmq-client-5/jars"), RocketMQGRPC: filepath.Join(dir, "rocketmq-client-grpc/jars"), RocketMQTools: filepath.Join(dir, "rocketmq-tools/jars"),
 		Ecosystem: filepath.Join(dir, "ecosystem/jars"), Spring: filepath.Join(dir, "spring/jars"), Flink: filepath.Join(dir, "flink/jars"), Quix: filepath.Join(dir, "quixstreams/venv/bin/python"), PostgreSQL: filepath.Join(dir, "postgresql"),
-		Librdkafka: filepath.Join(dir, "librdkafka/deps/librdkafka")}
+		RocketMQSpring: filepath.Join(dir, "rocketmq-spring/jars"), Librdkafka: filepath.Join(dir, "librdkafka/deps/librdkafka")}
 	home.Kcat, err = exec.LookPath("kcat")
 	return home, err
 }

@@ -25,6 +25,8 @@ type programs struct {
 	rocket     string // a folder of classes
 	grpc       string // the same
 
+	rocketSpring string // a folder of classes
+
 	spring, flink string // folders of classes; only for the ecosystem's scenarios
 }
 
@@ -52,6 +54,10 @@ func preparePrograms(ctx context.Context, home *clients.Home) (*programs, error)
 		return nil, err
 	}
 	if err := compileJava(ctx, "programs/grpc", p.grpc, home.RocketMQGRPC); err != nil {
+		return nil, err
+	}
+	p.rocketSpring = filepath.Join(dir, "rocketmq-spring")
+	if err := compileJava(ctx, "programs/rocketmq-spring", p.rocketSpring, home.RocketMQSpring); err != nil {
 		return nil, err
 	}
 	// What compiles against the older line runs with the newer one, as users' programs do.

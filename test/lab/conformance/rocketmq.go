@@ -25,7 +25,10 @@ var rocketClients = []rocketClient{
 
 // rocketScenarios let all of them talk to a name server, and to Kafka's clients through it if it listens for them.
 func rocketScenarios(kafka bool) []scenario {
-	var list []scenario
+	list := []scenario{{"rocketmq-spring/listeners", rocketSpring}}
+	if kafka {
+		list = append(list, scenario{"rocketmq-go/dotted-names", rocketDottedNames})
+	}
 	for _, c := range rocketClients {
 		for _, story := range rocketStories {
 			if c.tells(story.name) {
@@ -39,7 +42,8 @@ func rocketScenarios(kafka bool) []scenario {
 				scenario{c.name + "/tag", func(s *stage) { s.rocketTag(c) }},
 				scenario{c.name + "/tls", func(s *stage) { s.rocketTLS(c) }})
 		}
-		list = append(list, scenario{c.name + "/sql", func(s *stage) { s.rocketSQL(c) }})
+		list = append(list, scenario{c.name + "/sql", func(s *stage) { s.rocketSQL(c) }},
+			scenario{c.name + "/namespaces", func(s *stage) { s.rocketNamespaces(c) }})
 		if kafka {
 			list = append(list,
 				scenario{c.name + "/kafka", func(s *stage) { s.rocketToKafka(c) }},

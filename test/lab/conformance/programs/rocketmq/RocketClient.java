@@ -30,6 +30,7 @@ public class RocketClient {
         stories.put("properties", Later::properties);
         stories.put("recall", Later::recall);
         stories.put("find", Finding::find);
+        stories.put("namespaces", Naming::namespaces);
         stories.put("sql", Filtering::sql);
         stories.put("trace", Finding::trace);
         stories.put("pop", Popping::pop);

@@ -1,0 +1,76 @@
+package conformance
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/apache/rocketmq-client-go/v2/consumer"
+	"github.com/apache/rocketmq-client-go/v2/primitive"
+	"github.com/apache/rocketmq-client-go/v2/producer"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// newRocketTopics makes topics with one queue on each broker.
+func (s *stage) newRocketTopics(topics ...string) {
+	c, err := client.Dial(s.ctx, s.runner.nameServer)
+	s.check(err, "connect to the name server")
+	defer func() { _ = c.Close() }() // all was answered
+	for _, topic := range topics {
+		s.check(c.CreateTopic(s.ctx, topic, 1), "create %s", topic)
+	}
+}
+
+// rocketNamespaces has two namespaces use the same names for a topic and a group. Each gets its own message, after a retry, and Kafka's clients
+// find the topics by names with a dot.
+func (s *stage) rocketNamespaces(c rocketClient) {
+	g, namespaces := s.rocketGo(s.rocketName("topic")), []string{"east", "west"}
+	for _, namespace := range namespaces {
+		s.newRocketTopics(namespace+"%"+g.topic, "%RETRY%"+namespace+"%"+g.group) // or clients find them half a minute later
+	}
+	if c.jars == nil {
+		g.namespaces(namespaces)
+	} else {
+		g.found = s.found(s.rocket(c, "namespaces", g.topic, namespaces...))
+	}
+	for _, namespace := range namespaces {
+		s.expect(g.found, namespace, `["`+namespace+`"]`)
+		if s.runner.kafka != "" {
+			s.equal("what Kafka's client reads", *s.fetchAll(1, namespace+"."+g.topic)[0].Value, namespace)
+		}
+	}
+}
+
+func (g *rocketGo) namespaces(namespaces []string) {
+	inboxes := make([]inbox, len(namespaces))
+	for i, namespace := range namespaces {
+		g.send(g.producer(namespace, producer.WithNamespace(namespace)), g.message(namespace))
+		g.consumer(g.group, g.topic, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			if c, ok := primitive.GetConcurrentlyCtx(ctx); ok && messages[0].ReconsumeTimes == 0 {
+				c.DelayLevelWhenNextConsume = 1
+				return consumer.ConsumeRetryLater, nil
+			}
+			return inboxes[i].take(ctx, messages...)
+		}, consumer.WithNamespace(namespace))
+	}
+	for i, namespace := range namespaces {
+		g.await(&inboxes[i], 1)
+		g.tell(namespace, slices.Sorted(maps.Keys(inboxes[i].count(body))))
+	}
+}
+
+// rocketDottedNames lets RocketMQ's client write and read a topic of Kafka's whose name it can't spell.
+func rocketDottedNames(s *stage) {
+	dotted := s.newTopic("orders.v1", 1)
+	g := s.rocketGo(s.own("orders_v1"))
+	s.check(s.franz(kgo.DefaultProduceTopic(dotted)).ProduceSync(s.ctx, kgo.StringRecord("by Kafka")).FirstErr(), "franz-go writes")
+	g.exists(g.topic)
+	g.send(g.producer("producers"), g.message("by RocketMQ"))
+	var b inbox
+	g.consumer(g.group, g.topic, b.take)
+	g.until("both have come", func() bool { return len(b.count(body)) >= 2 })
+	s.equal("what RocketMQ's client reads", slices.Sorted(maps.Keys(b.count(body))), []string{"by Kafka", "by RocketMQ"})
+	s.equal("what Kafka's client reads", *s.fetchAll(2, dotted)[1].Value, "by RocketMQ")
+}
