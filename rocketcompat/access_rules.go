@@ -284,7 +284,7 @@ func accessOf(img *image.Image, whose func(principal string) bool, resourceFilte
 		for _, from := range slices.SortedFunc(maps.Keys(actions), func(a, b source) int {
 			return cmp.Or(cmp.Compare(a.permission, b.permission), strings.Compare(a.host, b.host))
 		}) {
-			e := remoting.AccessEntry{Resource: resource, Actions: actions[from], Decision: from.permission.String()}
+			e := remoting.AccessEntry{Resource: resource, Actions: actions[from], Sources: []string{}, Decision: from.permission.String()}
 			if from.host != image.Wildcard {
 				e.Sources = []string{from.host}
 			}

@@ -88,8 +88,8 @@ func TestRulesOfRocketMQ(t *testing.T) {
 	want := `{"subject":"User:alice","policies":[{"policyType":"Custom","entries":[` +
 		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1"],"decision":"Allow"},` +
 		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.2"],"decision":"Allow"},` +
-		`{"resource":"Group:bill*","actions":["Sub","Get"],"decision":"Allow"},` +
-		`{"resource":"Cluster:*","actions":["Update"],"decision":"Deny"}]}]}`
+		`{"resource":"Group:bill*","actions":["Sub","Get"],"sourceIps":[],"decision":"Allow"},` +
+		`{"resource":"Cluster:*","actions":["Update"],"sourceIps":[],"decision":"Deny"}]}]}`
 	if _, says := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); says != want {
 		t.Errorf("%s", says)
 	}

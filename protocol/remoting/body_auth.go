@@ -24,6 +24,6 @@ type AccessPolicy struct {
 type AccessEntry struct {
 	Resource string   `json:"resource"` // Topic:orders, Group:billing*, Cluster:*
 	Actions  []string `json:"actions"`
-	Sources  []string `json:"sourceIps,omitempty"`
+	Sources  []string `json:"sourceIps"` // the Dashboard fails without a list
 	Decision string   `json:"decision"`
 }
