@@ -139,8 +139,8 @@ var groupVerbs = []verb{
 		do("skipAccumulatedMessage -g audit -t orders"),
 		see("consumerProgress -g audit", "^orders +broker-0 +0 +4 +4 "),
 	}},
-	{name: "deleteSubGroup", steps: []step{
-		do("deleteSubGroup -c DefaultCluster -g spare", "success"),
+	{name: "deleteSubGroup", note: "with `-b`, a group stays listed while it has a retry topic", steps: []step{
+		do("deleteSubGroup -c DefaultCluster -g spare -r true", "success"), // without -r, Apache's broker creates the group again at once
 		do("exportMetadata -b $broker -g -f $dir", "success"),
 		do("cat $dir/subscriptionGroup.json", `"audit"`, `!"spare"`),
 	}},
@@ -183,7 +183,7 @@ var brokerVerbs = []verb{
 		do("exportMetrics -c DefaultCluster -f $dir", "success"),
 		do("cat $dir/metrics.json", `"topicSize":[1-9]`, "JAVA%V5_5_0"),
 	}},
-	{name: "rocksDBConfigToJson", note: "the broker writes the files to `export/SHARD` in its data directory; `-p` has no RocksDB to read", steps: []step{
+	{name: "rocksDBConfigToJson", note: "the broker writes the files to `export/SHARD` in its data directory; `-p` has no RocksDB to read", apacheNeeds: "configs in RocksDB", steps: []step{
 		do("rocksDBConfigToJson -b $broker", "export done"),
 		see("cat $dir/$export/topics.json", `"topicName":"orders"`),
 		see("cat $dir/$export/consumerOffset.json", `"orders@billing":\{\s*"?0"?:4`),
@@ -265,12 +265,13 @@ var controllerVerbs = []verb{
 	{name: "getControllerMetaData", note: "shows the metadata quorum; `-a` is the address of any name server or broker", steps: []step{
 		see("getControllerMetaData -a $controller", `#ControllerLeaderAddress\t127`, `#Peer:\t\w+:127`),
 	}},
-	{name: "electMaster", note: "the replica becomes the preferred leader, too", steps: []step{
-		do("electMaster -a $controller -c DefaultCluster -bn broker-0 -b 2", `#BrokerMasterAddr\t(?P<master>\S+)`, `#MasterEpoch\t(?P<epoch>\d+)`),
+	{name: "electMaster", note: "the replica becomes the preferred leader, too", apacheNeeds: "a fix: it elects, but mqadmin fails to parse its answer", steps: []step{
+		do("electMaster -a $controller -c DefaultCluster -bn broker-0 -b 2", `#BrokerMasterAddr\t(?P<master>\S+)`),
 		see("topicRoute -t orders", `0"?:"$master"`),
 		see("printMsg -t orders", "BODY: by-hand"),
 	}},
 	{name: "getBrokerEpoch", note: "shows the terms of the leader's log", steps: []step{
+		see("getSyncStateSet -a $controller -b broker-0", `#MasterBrokerId\t2`, `#MasterEpoch\t(?P<epoch>\d+)`),
 		see("getBrokerEpoch -b broker-0", "(?s)#Epoch.*epoch=$epoch,"),
 	}},
 	{name: "updateControllerConfig", note: "sets a [setting](configuration.md) on all nodes, such as auto.leader.rebalance.enable; the keys of Apache's controller are refused", steps: []step{

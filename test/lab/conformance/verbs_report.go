@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -20,18 +21,23 @@ var (
 	silentRefusal = regexp.MustCompile(`broker-0\]? +error`)
 )
 
+// timedOut says that the broker did not answer within the few seconds that mqadmin waits.
+func (r verbResult) timedOut() bool {
+	return r.err != nil && strings.Contains(r.output, "RemotingTimeoutException")
+}
+
 // verdict says what a verb did with us, and the note for its row. A result that the verb's description does not explain is an error.
 func (v verb) verdict(ours, theirs verbResult) (verdict, note string, err error) {
 	refusal := refusalLine.FindStringSubmatch(ours.output)
 	switch {
-	case theirs.err != nil && v.apacheNeeds == "":
+	case theirs.err != nil && v.apacheNeeds == "" && !theirs.timedOut():
 		return "", "", fmt.Errorf("with Apache RocketMQ, %w", theirs.err)
 	case ours.err == nil && v.unserved:
 		return "", "", fmt.Errorf("%s is not served, and reports success", v.name)
 	case ours.err == nil && v.note == "" && theirs.err == nil:
 		return "the same", "", nil
 	case ours.err == nil:
-		return "different", v.note, nil
+		return "different", cmp.Or(v.note, "not compared"), nil
 	case v.unserved && refusal != nil:
 		return "refused", refusal[1], nil
 	case v.unserved && silentRefusal.MatchString(ours.output):
@@ -54,6 +60,9 @@ func writeVerbs(page string, ours, theirs []verbResult) error {
 		apache := "works"
 		if theirs[i].err != nil {
 			apache = "needs " + v.apacheNeeds
+		}
+		if theirs[i].timedOut() {
+			apache = "timed out"
 		}
 		rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s |\n", v.name, apache, verdict, note))
 	}

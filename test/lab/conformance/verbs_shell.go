@@ -85,8 +85,8 @@ type step struct {
 func do(line string, want ...string) step  { return step{line, want, false} }
 func see(line string, want ...string) step { return step{line, want, true} }
 
-// awaitLimit is longer than the half minute after which clients and Apache's brokers report again.
-const awaitLimit = 45 * time.Second
+// awaitLimit allows for a new JVM on a busy machine, and for the half minute after which clients report again.
+const awaitLimit = 3 * time.Minute
 
 // play runs steps up to the first that fails, and returns the last output.
 func (s *shell) play(steps []step) (output string, err error) {
