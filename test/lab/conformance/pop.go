@@ -24,7 +24,7 @@ func (s *stage) setPop(topic, group string) {
 
 // popKinds has Java's client pop delayed and transactional messages, and one that it keeps for too long.
 func popKinds(s *stage) {
-	topic, group := s.rocketSetUp("MIXED", "")
+	topic, group := s.rocketSetUp("NORMAL", "") // brokers take any kind from clients of the remoting protocol
 	s.setPop(topic, group)
 	s.expect(s.found(s.rocket(rocketClients[1], "pop-kinds", topic)), "messages", `["asked, committed","committed","lapses","later"]`, "early", "false")
 }
