@@ -35,7 +35,7 @@ func (b grpcBroker) connect(ctx context.Context, settings *v2.Settings) (*grpcCl
 		return nil, err
 	}
 	c := &grpcClient{v2.NewMessagingServiceClient(conn), conn, metadata.Pairs(
-		"x-mq-client-id", fmt.Sprintf("%s@%08x", clientID, rand.Uint32()), "x-mq-language", "GOLANG", "x-mq-client-version", "5.1.3", "x-mq-protocol", "v2")}
+		"x-mq-client-id", fmt.Sprintf("%s@%08x", clientID, rand.Uint32()), "x-mq-language", "GO", "x-mq-client-version", "5.1.3", "x-mq-protocol", "v2")}
 	if err := c.announce(ctx, settings); err != nil {
 		return nil, errors.Join(fmt.Errorf("gRPC at %s: %w", b.options.GRPC, err), conn.Close())
 	}
