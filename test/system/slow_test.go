@@ -50,7 +50,7 @@ func writeKafka(t *testing.T, ctx context.Context, b *embedded.Broker, seen func
 
 func writeRocketMQ(t *testing.T, ctx context.Context, b *embedded.Broker, seen func() bool) {
 	p, err := rocketmq.NewProducer(producer.WithGroupName("shop"), producer.WithNameServer(primitive.NamesrvAddr{b.NameServer}),
-		producer.WithSendMsgTimeout(time.Minute))
+		producer.WithInstanceName(t.Name()), producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())
 	defer func() { _ = p.Shutdown() }() // everything has its answer
