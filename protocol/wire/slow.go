@@ -89,4 +89,11 @@ func (s *Slow) Look(r *Served) {
 	s.log.Warn("slow request", append(about, "slow_since_last_line", skipped)...)
 }
 
-func round(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
+// round shortens a time for the log. A short one stays apart from none at all.
+func round(d time.Duration) time.Duration {
+	const step = 100 * time.Microsecond
+	if d < step {
+		return d.Round(time.Microsecond)
+	}
+	return d.Round(step)
+}
