@@ -17,9 +17,11 @@ type table[K comparable, V any] struct {
 	free   []uint32
 	used   uint32
 
-	generation uint32      // counts checkpoints, from 1
-	changed    map[K]bool  // rows that changed, came or went since the last checkpoint was begun; true: that one does not have the row
-	writing    *writing[K] // the checkpoint that was begun and not released
+	generation uint32 // counts checkpoints, from 1
+	// changed has the rows that changed, came or went since the last checkpoint was begun. A row that came has the generation in which
+	// it did, the others 0. No checkpoint has a row that came in the present generation.
+	changed map[K]uint32
+	writing *writing[K] // the checkpoint that was begun and not released
 }
 
 type row[K comparable, V any] struct {
@@ -43,14 +45,14 @@ type form[K comparable, V any] struct {
 
 // writing is what had changed when a checkpoint was begun.
 type writing[K comparable] struct {
-	keys map[K]bool
+	keys map[K]uint32
 	old  map[K][]byte // the form at that moment of what changed since; nil: it did not exist
 }
 
 const slabRows = 256
 
 func newTable[K comparable, V any](f form[K, V]) table[K, V] {
-	return table[K, V]{form: f, places: map[K]uint32{}, generation: 1, changed: map[K]bool{}}
+	return table[K, V]{form: f, places: map[K]uint32{}, generation: 1, changed: map[K]uint32{}}
 }
 
 // Len is the number of rows.
@@ -114,7 +116,7 @@ func (t *table[K, V]) remove(k K) bool {
 		return false
 	}
 	t.touch(r)
-	if t.changed[k] { // no checkpoint needs to hear of it: leases come and go by the million
+	if t.changed[k] == t.generation { // no checkpoint needs to hear of it: leases come and go by the million
 		delete(t.changed, k)
 	}
 	delete(t.places, k)
@@ -134,7 +136,11 @@ func (t *table[K, V]) touch(r *row[K, V]) {
 // keepOld notes that a row is about to change or to come, and keeps its form if the checkpoint that is being written needs it.
 func (t *table[K, V]) keepOld(k K, v *V) {
 	if _, noted := t.changed[k]; !noted {
-		t.changed[k] = v == nil
+		var came uint32
+		if v == nil {
+			came = t.generation
+		}
+		t.changed[k] = came
 	}
 	w := t.writing
 	if w == nil {
@@ -186,7 +192,7 @@ func (t *table[K, V]) freeze() {
 		panic("the last checkpoint was not released")
 	}
 	t.generation++
-	t.writing, t.changed = &writing[K]{keys: t.changed}, map[K]bool{}
+	t.writing, t.changed = &writing[K]{keys: t.changed}, map[K]uint32{}
 }
 
 // release ends a checkpoint. If it was not published, its changes belong to the next one.
@@ -196,9 +202,13 @@ func (t *table[K, V]) release(published bool) {
 	if published || w == nil {
 		return
 	}
-	for k := range w.keys {
-		t.changed[k] = false
+	// Apply waits for this, so it costs what changed meanwhile, and not what the checkpoint had.
+	for k, came := range t.changed {
+		if _, noted := w.keys[k]; !noted {
+			w.keys[k] = came
+		}
 	}
+	t.changed = w.keys
 }
 
 // writtenAtOnce is how many rows are written while changes are held off.
