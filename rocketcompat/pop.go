@@ -27,7 +27,7 @@ func pop(r *request) remoting.Answer {
 	p := &Pop{
 		Via: r.via(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker, QueueID: h.QueueID, MaxMessages: int(h.MaxMessages),
 		Invisible: milliseconds(h.InvisibleMillis), Suspend: milliseconds(h.PollMillis), FromEnd: h.InitMode == remoting.PopFromMax,
-		Subscription: h.Expression, SubscriptionType: h.ExpressionType, Ordered: h.Order, Attempt: h.Attempt,
+		Subscription: h.Expression, SubscriptionType: h.ExpressionType, Ordered: h.Order, ByMessageGroup: h.Order && h.ByMessageGroup, Attempt: h.Attempt,
 	}
 	if r.forwarded == nil {
 		p.Draining = r.conn.Draining()
@@ -140,8 +140,8 @@ type Pop struct {
 	FromEnd bool
 
 	Subscription, SubscriptionType string
-	// Ordered gives nothing of a queue of which others have messages.
-	Ordered bool
+	// Ordered gives nothing of a queue of which others have messages; with ByMessageGroup, nothing of such a message group.
+	Ordered, ByMessageGroup bool
 	// Attempt names the pop, so that a consumer that has lost the answer gets it again; "": it has no name.
 	Attempt string
 	// Take gets each message; it is valid until Take returns. False says that there is no room for it; there must be room for one. Popped says which
@@ -246,8 +246,8 @@ func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 	}
 	settings := groupSettings(img, p.Group, first.shard.Name)
 	popper := &popper{Pop: p, front: f, queues: queues, asked: rocketcore.Acquisition{
-		Group: p.Group, Member: f.memberName(p.Session, p.Group), For: p.Invisible, Ordered: p.Ordered, Attempt: attemptNumber(p.Attempt), Limit: f.options().MaxPopped,
-		Times: max(int(settings.RetryMax), 0) + 1, Drop: settings.RetryQueues <= 0, Want: first.filter.WantsHash,
+		Group: p.Group, Member: f.memberName(p.Session, p.Group), For: p.Invisible, Ordered: p.Ordered, ByMessageGroup: p.ByMessageGroup,
+		Attempt: attemptNumber(p.Attempt), Limit: f.options().MaxPopped, Times: max(int(settings.RetryMax), 0) + 1, Drop: settings.RetryQueues <= 0, Want: first.filter.WantsHash,
 	}}
 	return popper, nil
 }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
+	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -25,11 +25,13 @@ type Acquisition struct {
 	// Member is the holder's name for operators; see Store.LeaseHolders.
 	Member string
 	For    time.Duration
-	// Attempt, if it is not 0, names the acquisition. If the latest one of the queue is made again by its name, it returns the same records, since its
-	// answer may have been lost.
+	// Attempt, if it is not 0, names the acquisition. If one in order, or else the latest one of the queue, is made again by its name, it returns the
+	// same records, since its answer may have been lost.
 	Attempt uint64
 	// Ordered lends nothing while others have records of the queue, and otherwise those that come next.
 	Ordered bool
+	// ByMessageGroup, with Ordered, holds back only the records whose message group others have, and lends those behind them.
+	ByMessageGroup bool
 	// Records is how many are wanted at most. With Whole there may be more: the rest of a batch of which some are wanted.
 	Records int
 	Whole   bool
@@ -49,6 +51,22 @@ type Acquisition struct {
 	Take func(f *Found, r *message.Record, attributes *message.Attributes, at message.Offset, times int) Choice
 	// Try returns ErrBusy rather than to wait for another acquisition of the group in this queue.
 	Try bool
+}
+
+// orderedWindow bounds the records of a queue that are out or wait for their message group. Each acquisition in order looks through them all.
+const orderedWindow = 4096
+
+// limit is how many leases the group may have in the queue.
+func (a *Acquisition) limit() int {
+	if a.ByMessageGroup {
+		return min(a.Limit, orderedWindow)
+	}
+	return a.Limit
+}
+
+// waitsForAll says that an acquisition in order can get no record while these keys are held.
+func (a *Acquisition) waitsForAll(held *state.Held) bool {
+	return held.All() || held.Any() && !a.ByMessageGroup
 }
 
 // Choice says what becomes of a record that may be lent.
@@ -97,7 +115,7 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*Acquiring, error)
 	}
 	g := gathering{store: s, ctx: ctx, Acquisition: a, cmd: state.Acquire{
 		Group: a.Group, Queue: a.Queue, Holder: a.Holder, For: a.For.Milliseconds(), Attempt: a.Attempt, Ordered: a.Ordered,
-		Times: uint32(min(max(a.Times, 1), math.MaxInt32)), Limit: uint32(a.Limit),
+		Times: uint32(min(max(a.Times, 1), math.MaxInt32)), Limit: uint32(a.limit()),
 	}}
 	if err := g.gather(); err != nil {
 		release()
@@ -142,6 +160,7 @@ type gathering struct {
 	ctx   context.Context
 	cmd   state.Acquire
 	out   Acquired
+	held  state.Held // nothing, unless it is in order
 	taken int
 	full  bool
 }
@@ -191,9 +210,9 @@ func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
 	add := func(at message.Offset, l *state.Lease) {
 		again = append(again, lentBefore{at, int(l.Count), l.Free(now) && (l.Rejected || l.Count >= g.cmd.Times), l.Rejected})
 	}
-	if g.Attempt != 0 && g.Attempt == q.Attempt {
+	if g.Attempt != 0 && (g.Ordered || g.Attempt == q.Attempt) {
 		for at, l := range leases.Of(q) {
-			if l.Holder == q.Holder && !l.Free(now) {
+			if l.LentBy(g.Attempt, now) {
 				again = append(again, lentBefore{at: at, times: int(l.Count) - 1}) // it is the same loan
 			}
 		}
@@ -201,16 +220,20 @@ func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
 			return again, false
 		}
 	}
-	if g.Ordered && leases.Blocks(q, now, g.Attempt) {
-		return nil, false
-	}
 	if g.Ordered {
-		for at, l := range leases.Of(q) {
-			if add(at, l); len(again) == g.Records {
-				break
-			}
+		if g.held = leases.Held(q, now); g.waitsForAll(&g.held) {
+			return nil, false
 		}
-		return again, len(again) == leases.Count(q)
+		for at, l := range leases.Of(q) {
+			if g.held.Has(l.Key) {
+				continue
+			}
+			if len(again) == g.Records {
+				return again, false
+			}
+			add(at, l)
+		}
+		return again, leases.Count(q) < g.limit()
 	}
 	for _, at := range leases.FreeAgain(q, now, g.Records) {
 		add(at, leases.Get(q, at))
@@ -285,7 +308,7 @@ func (g *gathering) goOn() error {
 		return err
 	}
 	g.cmd.From = max(g.cmd.From, b.Start)
-	room := g.Limit - g.store.leases(g.Group, g.Queue)
+	room := g.limit() - g.store.leases(g.Group, g.Queue)
 	end := b.Stable
 	if g.Uncommitted {
 		end = b.End
@@ -328,9 +351,18 @@ func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (ne
 				next, g.full = at, true
 				return false
 			}
+			key := g.orderKey(r)
+			if g.held.Has(key) {
+				g.addNew(at, state.NewKey{Key: key, Waits: true})
+				*room--
+				if g.full = key == 0; g.full { // nothing overtakes a record without a message group
+					next = at + 1
+				}
+				return !g.full
+			}
 			switch g.Take(f, r, attributes, at, 0) {
 			case Take:
-				g.cmd.New = state.AppendOffset(g.cmd.New, at)
+				g.addNew(at, state.NewKey{Key: key})
 				*room--
 				if g.took(); g.full {
 					next = at + 1
@@ -350,6 +382,24 @@ func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (ne
 	return next, nil
 }
 
+func (g *gathering) orderKey(r *message.Record) state.OrderKey {
+	if !g.ByMessageGroup {
+		return 0
+	}
+	group := r.MessageGroup()
+	if len(group) == 0 {
+		return 0
+	}
+	return state.OrderKey(max(crc32c.Sum(group), 1))
+}
+
+func (g *gathering) addNew(at message.Offset, key state.NewKey) {
+	g.cmd.New = state.AppendOffset(g.cmd.New, at)
+	if g.ByMessageGroup {
+		g.cmd.Keys = append(g.cmd.Keys, key)
+	}
+}
+
 // leases is how many leases a group has in a queue.
 func (s *Store) leases(group string, queue message.Queue) int {
 	s.machine.mu.RLock()
@@ -358,71 +408,4 @@ func (s *Store) leases(group string, queue message.Queue) int {
 		return s.machine.state.Leases.Count(q)
 	}
 	return 0
-}
-
-// Settlement says what becomes of a record that was lent; see Store.Settle.
-type Settlement = state.Settlement
-
-// What becomes of a record.
-const (
-	Accept  = state.Accept  // it is settled: nobody gets it again
-	Release = state.Release // somebody may get it again, at once or after a while
-	Extend  = state.Extend  // its holder keeps it for so long from now on
-	Reject  = state.Reject  // nobody gets it again, and it is among Acquired.Spent
-	Return  = state.Return  // it was not looked at: somebody may get it again, and this time does not count
-)
-
-// Settle says what became of records that a group was lent. It returns for each why nothing has changed, ErrNotLent or ErrSettled, or nil, and how far
-// the group has settled all. A holder whose time is over is still believed, unless somebody else has got the record.
-func (s *Store) Settle(ctx context.Context, group string, q message.Queue, items []Settlement) ([]error, message.Offset, error) {
-	answer, err := s.run(ctx, &state.Settle{Group: group, Queue: q, Items: items})
-	if err != nil {
-		return nil, 0, fmt.Errorf("settle records of queue %s: %w", q, err)
-	}
-	settled, ok := answer.(*state.Settled)
-	if !ok {
-		return nil, 0, fmt.Errorf("settle records of queue %s: result %T: %w", q, answer, ErrFailed)
-	}
-	s.lendable.notify(state.OffsetKey{Group: group, Queue: q}, slices.ContainsFunc(items, func(i Settlement) bool { return i.Do != Accept }))
-	return settled.Errs, settled.Until, nil
-}
-
-// MoveLent stores a copy of a record in another queue of the shard, and settles the group's lease of it, both or neither: as a dead letter, for
-// example. ErrNotLent says that somebody has the record now, or that it is settled; other errors are those of Append.
-func (s *Store) MoveLent(ctx context.Context, group string, q message.Queue, at message.Offset, to *Append) (Appended, error) {
-	part := [1]Part{{Batch: to.Batch, Attributes: to.Attributes, TagHash: to.TagHash, HasTagHash: to.HasTagHash}}
-	cmd := state.MoveLent{Group: group, Queue: q, Offset: at}
-	if _, err := s.checkAppend(&Append{}, part[:], cmd.Bytes()); err != nil {
-		return Appended{}, err
-	}
-	cmd.Append = to.command(&part[0])
-	answer, err := s.run(ctx, &cmd)
-	if err != nil {
-		return Appended{}, fmt.Errorf("move the record at offset %d of queue %s: %w", at, q, err)
-	}
-	stored, ok := answer.(*Appended)
-	if !ok {
-		return Appended{}, fmt.Errorf("move the record at offset %d of queue %s: result %T: %w", at, q, answer, ErrFailed)
-	}
-	s.lendable.notify(state.OffsetKey{Group: group, Queue: q}, false)
-	return *stored, nil
-}
-
-// Placing is how a group whose members are lent records goes on; see Store.PlaceLeases.
-type Placing = state.Placing
-
-// How it may go on.
-const (
-	Advance = state.Advance // what lies below the offset counts as settled
-	Restart = state.Restart // from the offset on, whatever was settled
-	Forget  = state.Forget  // as if the group had been lent nothing
-)
-
-// PlaceLeases has a group go on elsewhere in a queue.
-func (s *Store) PlaceLeases(ctx context.Context, group string, q message.Queue, how Placing, to message.Offset) error {
-	if _, err := s.run(ctx, &state.PlaceLeases{Group: group, Queue: q, How: how, To: to}); err != nil {
-		return fmt.Errorf("place group %q in queue %s: %w", group, q, err)
-	}
-	s.lendable.notify(state.OffsetKey{Group: group, Queue: q}, true)
-	return nil
 }

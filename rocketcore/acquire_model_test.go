@@ -24,16 +24,18 @@ type library struct {
 	queue  message.Queue
 	dead   message.Queue // gets what nobody settles
 	end    message.Offset
+	keys   map[message.Offset]string // message groups
 	groups []*readers
 	holder uint64
 	wrong  []string // what must not have happened
-	counts struct{ again, late, dead, repeated int }
+	counts struct{ again, late, dead, repeated, overtook int }
 }
 
 // readers are a group, and how its records are.
 type readers struct {
 	name    string
 	ordered bool
+	byGroup bool // in order of message groups
 	records map[message.Offset]*lentRecord
 	moved   int
 }
@@ -52,21 +54,25 @@ const maxTimes = 4 // that a record is lent
 // TestLeaseModel runs random histories of consumers that acknowledge, fail, hang and need longer, of clocks that jump, restarts, power losses and leaders.
 // A record that was settled must not come again, nor one that somebody has; one whose time is over must, with a true count, until it is a dead letter.
 func TestLeaseModel(t *testing.T) {
-	var again, late, dead, repeated int
+	var again, late, dead, repeated, overtook int
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				l := newLibrary(t, seed, InjectedFaults{})
-				l.run(400)
+				l.run(600)
 				if len(l.wrong) > 0 {
 					t.Error(l.wrong[0])
 				}
 				again, late, dead, repeated = again+l.counts.again, late+l.counts.late, dead+l.counts.dead, repeated+l.counts.repeated
+				overtook += l.counts.overtook
 			})
 		})
 	}
 	if again < 100 || late < 20 || dead < 20 || repeated < 5 {
 		t.Errorf("only %d records came again, %d were settled late, %d are dead letters, and %d acquisitions were made again", again, late, dead, repeated)
+	}
+	if overtook < 50 {
+		t.Errorf("only %d records were lent while another message group was held", overtook)
 	}
 }
 
@@ -78,7 +84,7 @@ func TestLeaseModelNotices(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				l := newLibrary(t, 1, breaks)
-				if l.run(200); len(l.wrong) == 0 {
+				if l.run(300); len(l.wrong) == 0 {
 					t.Error("the model has noticed nothing")
 				}
 			})
@@ -89,7 +95,11 @@ func TestLeaseModelNotices(t *testing.T) {
 func newLibrary(t *testing.T, seed uint64, breaks InjectedFaults) *library {
 	l := &library{
 		t: t, rng: rand.New(rand.NewPCG(seed, 41)), clock: &skipClock{}, queue: testQueue(1, 0), dead: testQueue(2, 0), disks: map[raftlog.ReplicaID]*vfs.Fault{},
-		groups: []*readers{{name: "free", records: map[message.Offset]*lentRecord{}}, {name: "ordered", ordered: true, records: map[message.Offset]*lentRecord{}}},
+		groups: []*readers{{name: "free"}, {name: "ordered", ordered: true}, {name: "by message group", ordered: true, byGroup: true}},
+		keys:   map[message.Offset]string{},
+	}
+	for _, g := range l.groups {
+		g.records = map[message.Offset]*lentRecord{}
 	}
 	l.net = &network{stores: map[raftlog.ReplicaID]*Store{}, change: func(cfg *Config) {
 		cfg.Options.Log.Now, cfg.InjectedFaults = l.clock.now, breaks
@@ -160,11 +170,24 @@ func (l *library) pass(d time.Duration) {
 	<-time.After(5 * time.Second) // of the bubble's time
 }
 
+// write stores a record of one of six message groups, or now and then of none.
 func (l *library) write() {
+	key := ""
+	if l.rng.IntN(40) > 0 {
+		key = fmt.Sprint("order-", l.rng.IntN(6))
+	}
+	l.writeOf(key)
+}
+
+func (l *library) writeOf(messageGroup string) {
+	r := message.Record{Timestamp: int64(l.end), Value: fmt.Appendf(nil, "%300d", l.end)}
+	if messageGroup != "" {
+		r.Headers = []message.Header{{Key: message.PropertyShardingKey, Value: []byte(messageGroup)}}
+	}
 	l.lead(func(s *Store) error {
-		at, err := s.Append(Append{Queue: l.queue, Batch: batchOf(int64(l.end), fmt.Sprintf("%300d", l.end))}).Wait(context.Background())
-		if err == nil {
-			l.end = at.BaseOffset + 1
+		at, err := s.Append(Append{Queue: l.queue, Batch: message.Build([]message.Record{r}, message.BuildOptions{})}).Wait(context.Background())
+		for ; err == nil && l.end <= at.BaseOffset; l.end++ { // a try that failed may have stored it, too
+			l.keys[l.end] = messageGroup
 		}
 		return err
 	})
@@ -178,7 +201,7 @@ func (l *library) report(format string, args ...any) {
 func (l *library) acquire(g *readers, n int) (got int) {
 	l.holder++
 	a := Acquisition{Group: g.name, Queue: l.queue, Holder: l.holder, For: time.Duration(1+l.rng.IntN(30)) * time.Second, Ordered: g.ordered, Records: n, Times: maxTimes,
-		Limit: 50, Attempt: l.holder, Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take }}
+		ByMessageGroup: g.byGroup, Limit: 50, Attempt: l.holder, Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take }}
 	first := l.acquireOnce(g, &a)
 	if len(first.Records) > 0 && l.rng.IntN(8) == 0 {
 		l.counts.repeated++
@@ -222,7 +245,7 @@ func (l *library) acquireOnce(g *readers, a *Acquisition) (got Acquired) {
 		case int(lent.Count) != r.times:
 			l.report("group %s: offset %d is lent for the %dth time, want %d", g.name, lent.Offset, lent.Count, r.times)
 		case g.ordered && !repeats:
-			l.inOrder(g, lent.Offset, a.Holder, now)
+			l.inOrder(g, lent.Offset, a.Holder)
 		}
 		if r.times > 1 {
 			l.counts.again++
@@ -232,13 +255,21 @@ func (l *library) acquireOnce(g *readers, a *Acquisition) (got Acquired) {
 	return got
 }
 
-// inOrder wants all records before one to be settled, or to be lent with it.
-func (l *library) inOrder(g *readers, at message.Offset, holder uint64, _ int64) {
+// inOrder wants all records before one to be settled, or to be lent with it. Those of another message group need not, where the group says so.
+func (l *library) inOrder(g *readers, at message.Offset, holder uint64) {
+	overtakes := false
 	for before := range at {
-		if r := g.records[before]; r == nil || !r.settled && !r.spent && r.holder != holder && r.times < maxTimes {
+		if r := g.records[before]; r != nil && (r.settled || r.spent || r.holder == holder || r.times >= maxTimes) {
+			continue
+		}
+		if own, other := l.keys[at], l.keys[before]; !g.byGroup || own == other || own == "" || other == "" {
 			l.report("group %s: offset %d is lent before %d is settled", g.name, at, before)
 			return
 		}
+		overtakes = true
+	}
+	if overtakes {
+		l.counts.overtook++
 	}
 }
 
@@ -354,7 +385,7 @@ func (l *library) finish() {
 	}
 	l.lead(func(s *Store) error {
 		b, err := s.Bounds(l.dead)
-		if moved := l.groups[0].moved + l.groups[1].moved; err == nil && int(b.End) != moved {
+		if moved := l.groups[0].moved + l.groups[1].moved + l.groups[2].moved; err == nil && int(b.End) != moved {
 			l.report("there are %d dead letters, want %d", b.End, moved)
 		}
 		return err

@@ -276,6 +276,12 @@ func leaseSteps(*script) (steps []goldenStep) {
 		{Group: "g", Queue: a, Offset: 6, Metadata: state.LentMetadata, Lent: true}, {Group: "g", Queue: a, Offset: 4, Rewind: true},
 		{Group: "g", Queue: a, Offset: 6, Metadata: state.LentMetadata, Lent: true},
 	}})
+	// In order of message groups: the second acquisition would overtake the first, the third lets that record wait.
+	inOrder := func(holder uint64, from message.Offset, keys ...state.NewKey) state.Command {
+		return &state.Acquire{Group: "fifo", Queue: a, Holder: holder, For: 1000, Times: 2, Limit: 6, Ordered: true, From: from, To: from + message.Offset(len(keys)),
+			New: run(from, uint32(len(keys))), Keys: keys}
+	}
+	do(inOrder(15, 7, state.NewKey{Key: 1}), inOrder(16, 8, state.NewKey{Key: 1}, state.NewKey{Key: 2}), inOrder(17, 8, state.NewKey{Key: 1, Waits: true}, state.NewKey{Key: 2}))
 	return steps
 }
 

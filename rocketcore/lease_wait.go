@@ -1,6 +1,7 @@
 package rocketcore
 
 import (
+	"math"
 	"sync"
 	"time"
 
@@ -21,7 +22,7 @@ func NewLeaseWaiter() *LeaseWaiter { return &LeaseWaiter{changed: notify.NewSign
 // acquirePause is the time until the next try if a record is free and an acquisition did not get it: another one was faster.
 const acquirePause = 20 * time.Millisecond
 
-// Watch adds the queue of an acquisition that has found nothing. It reads Group, Queue, Begin, Ordered, Attempt, Limit and Uncommitted.
+// Watch adds the queue of an acquisition that has found nothing. It reads Group, Queue, Begin, Ordered, ByMessageGroup, Limit and Uncommitted.
 func (w *LeaseWaiter) Watch(s *Store, a *Acquisition) {
 	watch := &leaseWatch{}
 	w.watches = append(w.watches, watch)
@@ -68,25 +69,38 @@ type leaseWatches struct {
 func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
 	w.key, w.signal, w.watches = state.OffsetKey{Group: a.Group, Queue: a.Queue}, changed, &s.lendable
 	s.lendable.add(w)
-	next, blocked := a.Begin, false
+	next, closed, waits := a.Begin, false, false // for new records; for somebody to settle one
 	m, now := s.machine, s.Now()
 	m.mu.RLock()
 	if q := m.state.LeasedQueues.Get(w.key); q != nil {
 		leases := &m.state.Leases
 		next = q.Next
 		due, _ = leases.Earliest(q)
-		if a.Ordered && leases.Blocks(q, now, a.Attempt) {
-			for _, l := range leases.Of(q) {
-				due = max(due, l.Until)
+		closed = leases.Count(q) >= a.limit()
+		if a.Ordered {
+			if held := leases.Held(q, now); held.Any() {
+				due, waits = a.dueInOrder(leases, q, &held, now), true
+				closed = closed || a.waitsForAll(&held)
 			}
-			blocked = true
 		}
-		blocked = blocked || leases.Count(q) >= a.Limit
 	}
 	m.mu.RUnlock()
-	if !blocked {
-		s.lendable.unblock(w)
+	if !closed {
+		if !waits {
+			s.lendable.unblock(w)
+		}
 		s.Watch(&w.arrivals, changed, a.Queue, next, a.isolation())
+	}
+	return due
+}
+
+// dueInOrder is when the first record comes back that is out, or since when one is free whose key is not held.
+func (a *Acquisition) dueInOrder(leases *state.Leases, q *state.LeasedQueue, held *state.Held, now int64) int64 {
+	due := int64(math.MaxInt64)
+	for _, l := range leases.Of(q) {
+		if !l.Free(now) || !a.waitsForAll(held) && !held.Has(l.Key) {
+			due = min(due, l.Until)
+		}
 	}
 	return due
 }

@@ -21,7 +21,11 @@ type PopHeader struct {
 	Expression      string
 	Order           bool
 	Attempt         string
+	ByMessageGroup  bool // see ByMessageGroupField
 }
+
+// ByMessageGroupField is a field of our own: a pop in order waits only for the messages of the same message group. The gRPC door sets it.
+const ByMessageGroupField = "duologByMessageGroup"
 
 // Where a group begins that is new to a queue (class ConsumeInitMode).
 const (
@@ -45,6 +49,7 @@ func DecodePop(c *Command) (PopHeader, error) {
 		Expression:      r.OptionalString("exp"),
 		Order:           r.OptionalBool("order", false),
 		Attempt:         r.OptionalString("attemptId"),
+		ByMessageGroup:  r.OptionalBool(ByMessageGroupField, false),
 	}
 	return h, r.Err()
 }

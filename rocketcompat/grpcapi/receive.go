@@ -104,11 +104,12 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	}
 	answer, broker, err := c.pop(ctx, until, c.brokersFor(r), func(broker string, wait time.Duration) *remoting.Command {
 		pop := remoting.NewRequest(remoting.PopMessage)
-		pop.Fields = make(remoting.Fields, 0, 13)
+		pop.Fields = make(remoting.Fields, 0, 14)
 		return pop.Field("consumerGroup", group).Field("topic", topic).Field("bname", broker).
 			IntField("queueId", queue).IntField("maxMsgNums", int64(r.GetBatchSize())).
 			IntField("invisibleTime", invisible.Milliseconds()).IntField("pollTime", wait.Milliseconds()).IntField("initMode", remoting.PopFromMax).
-			Field("expType", kind).Field("exp", expression).BoolField("order", ordered).Field("attemptId", r.GetAttemptId())
+			Field("expType", kind).Field("exp", expression).Field("attemptId", r.GetAttemptId()).
+			BoolField("order", ordered).BoolField(remoting.ByMessageGroupField, ordered)
 	})
 	if err != nil {
 		return nil, err

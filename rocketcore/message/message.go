@@ -62,6 +62,16 @@ func (r *Record) Tag() string {
 	return ""
 }
 
+// MessageGroup is what the records have in common that are consumed in order with this one; empty if it has none.
+func (r *Record) MessageGroup() []byte {
+	for i := len(r.Headers) - 1; i >= 0; i-- {
+		if h := &r.Headers[i]; h.Key == PropertyShardingKey {
+			return h.Value
+		}
+	}
+	return nil
+}
+
 // TagHash is Java's String.hashCode of the tag over UTF-16 units, sign-extended (MessageExtBrokerInner.tagsString2tagsCode);
 // 0 for the empty tag. Bytes that are not UTF-8 count as U+FFFD, which is what Java decodes them to.
 func TagHash(tag string) int64 {

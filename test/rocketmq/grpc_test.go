@@ -18,7 +18,9 @@ import (
 	"github.com/apache/rocketmq-clients/golang/v5/credentials"
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
@@ -50,6 +52,21 @@ func takes(t *testing.T, n *embedded.Broker, topic, kind string) {
 	set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "message.type", Value: &kind}}
 	altered, err := kadm.NewClient(kafka).AlterTopicConfigs(t.Context(), set, topic)
 	must.OK(t, errors.Join(err, altered[0].Err))
+}
+
+func consumesInOrder(t *testing.T, n *embedded.Broker, group string) {
+	t.Helper()
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka))
+	must.OK(t, err)
+	defer kafka.Close()
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consume.orderly.enable", Value: kmsg.StringPtr("true")}},
+	}}
+	answer, err := request.RequestWith(t.Context(), kafka)
+	must.OK(t, err)
+	must.OK(t, kerr.ErrorForCode(answer.Resources[0].ErrorCode))
 }
 
 func grpcProducer(t *testing.T, to *rmq.Config, topic string, options ...rmq.ProducerOption) rmq.Producer {
@@ -264,4 +281,37 @@ func TestGRPCLiteTopics(t *testing.T) {
 			t.Errorf("%s: %v", call, s)
 		}
 	}
+}
+
+// A consumer that keeps a message holds up its message group, and not the others of the same queue.
+func TestGRPCMessageGroupsShareAQueue(t *testing.T) {
+	n, to := grpcNode(t)
+	create(t, n, "T", 1)
+	takes(t, n, "T", "FIFO")
+	consumesInOrder(t, n, to.ConsumerGroup)
+	p, slow, other := grpcProducer(t, to, "T"), grpcConsumer(t, to, "T", rmq.SUB_ALL), grpcConsumer(t, to, "T", rmq.SUB_ALL)
+	send := func(group, step string) {
+		t.Helper()
+		m := &rmq.Message{Topic: "T", Body: []byte(group + " " + step)}
+		m.SetMessageGroup(group)
+		_, err := p.Send(t.Context(), m)
+		must.OK(t, err)
+	}
+	gets := func(c rmq.SimpleConsumer, want string) *rmq.MessageView {
+		t.Helper()
+		got := receive(t, c, 1)
+		if len(got) != 1 || string(got[0].GetBody()) != want || got[0].GetDeliveryAttempt() != 1 {
+			t.Fatalf("%d messages came, first %q in attempt %d; want %q", len(got), got[0].GetBody(), got[0].GetDeliveryAttempt(), want)
+		}
+		return got[0]
+	}
+	send("order-1", "opened")
+	kept := gets(slow, "order-1 opened")
+	send("order-1", "paid")
+	for _, step := range []string{"opened", "paid"} {
+		send("order-2", step)
+		must.OK(t, other.Ack(t.Context(), gets(other, "order-2 "+step)))
+	}
+	must.OK(t, slow.Ack(t.Context(), kept))
+	gets(other, "order-1 paid")
 }

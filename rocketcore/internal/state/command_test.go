@@ -81,7 +81,7 @@ func endOf(commit, bumped bool, queues ...message.Queue) *EndTransaction {
 func acquireOf() *Acquire {
 	return &Acquire{
 		Group: "g", Queue: q1, Holder: 7, For: 60_000, Attempt: 9, Ordered: true, Times: 16, Limit: 100, Again: []OffsetRun{{3, 1}, {5, 2}}, Gone: []OffsetRun{{4, 1}},
-		From: 10, To: 20, New: []OffsetRun{{10, 4}, {15, 5}},
+		From: 10, To: 20, New: []OffsetRun{{10, 4}, {15, 5}}, Keys: append(make([]NewKey, 7), NewKey{Key: 3, Waits: true}, NewKey{Key: 4}),
 	}
 }
 

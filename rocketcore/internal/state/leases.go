@@ -17,7 +17,7 @@ type LeasedQueue struct {
 	ID       uint64 // its number, which no other has, nor any queue
 	Next     message.Offset
 	Acquired int64 // log time at which records were lent last, ms
-	// Attempt is the latest acquisition if it has a name, by which it can be repeated, and Holder who has its records.
+	// Attempt is the name of the latest acquisition, if it has one, and Holder who has its records.
 	Attempt, Holder uint64
 
 	// What follows comes from the leases.
@@ -25,18 +25,25 @@ type LeasedQueue struct {
 	due    []uint32 // their places in the table, a heap by Until
 }
 
-// Lease is a record that a group has not settled: a member has it, or it waits to be lent again.
+// Lease is a record that a group has not settled: a member has it, or it waits to be lent again, or it waits for its message group.
 type Lease struct {
 	Until    int64  // log time from which it may be lent again, ms
 	Since    int64  // log time at which it was lent last
 	Holder   uint64 // who has it, or had it last; 0: who has given it back
+	Attempt  uint64 // the name of the acquisition that lent it last, or 0
 	Count    uint32 // how often it was lent
+	Key      OrderKey
 	Rejected bool   // it is not lent again
 	rank     uint32 // in the heap
 }
 
 // Free says that the record may be lent at a log time, or is to become a dead letter.
 func (l *Lease) Free(now int64) bool { return l.Until <= now }
+
+// LentBy says that a member has the record by the acquisition of that name. That one is made again if its answer was lost.
+func (l *Lease) LentBy(attempt uint64, now int64) bool {
+	return attempt != 0 && l.Attempt == attempt && l.Holder != 0 && !l.Free(now)
+}
 
 // LeaseKey has the number of a LeasedQueue, and the offset of the record.
 type LeaseKey struct {
@@ -57,7 +64,7 @@ type leaseRow = row[LeaseKey, Lease]
 
 const (
 	leasedQueueForm = 5 * 8
-	leaseForm       = 3*8 + 4 + 1
+	leaseForm       = 4*8 + 2*4 + 1
 )
 
 func newLeasedQueues() LeasedQueues {
@@ -92,10 +99,11 @@ func newLeases() Leases {
 		},
 		value: func(l *Lease) []byte {
 			b := make([]byte, 0, leaseForm)
-			for _, v := range [...]uint64{uint64(l.Until), uint64(l.Since), l.Holder} {
+			for _, v := range [...]uint64{uint64(l.Until), uint64(l.Since), l.Holder, l.Attempt} {
 				b = binary.LittleEndian.AppendUint64(b, v)
 			}
-			return append(binary.LittleEndian.AppendUint32(b, l.Count), flag(l.Rejected))
+			b = binary.LittleEndian.AppendUint32(b, l.Count)
+			return append(binary.LittleEndian.AppendUint32(b, uint32(l.Key)), flag(l.Rejected))
 		},
 		parse: func(key, value []byte) (k LeaseKey, l Lease, err error) {
 			if len(key) != 16 || len(value) != leaseForm || value[leaseForm-1] > 1 {
@@ -104,13 +112,13 @@ func newLeases() Leases {
 			k = LeaseKey{binary.BigEndian.Uint64(key), message.Offset(binary.BigEndian.Uint64(key[8:]))}
 			le := binary.LittleEndian
 			return k, Lease{
-				Until: int64(le.Uint64(value)), Since: int64(le.Uint64(value[8:])), Holder: le.Uint64(value[16:]), Count: le.Uint32(value[24:]),
-				Rejected: value[leaseForm-1] == 1,
+				Until: int64(le.Uint64(value)), Since: int64(le.Uint64(value[8:])), Holder: le.Uint64(value[16:]), Attempt: le.Uint64(value[24:]),
+				Count: le.Uint32(value[32:]), Key: OrderKey(le.Uint32(value[36:])), Rejected: value[leaseForm-1] == 1,
 			}, nil
 		},
 		describe: func(k LeaseKey, l *Lease) Description {
 			return Description{Name: "lease", Fields: []Field{{"leased-queue", k.Queue}, {"offset", int64(k.Offset)}, {"until", l.Until},
-				{"since", l.Since}, {"holder", l.Holder}, {"count", l.Count}, {"rejected", l.Rejected}}}
+				{"since", l.Since}, {"holder", l.Holder}, {"attempt", l.Attempt}, {"count", l.Count}, {"order-key", uint32(l.Key)}, {"rejected", l.Rejected}}}
 		},
 	})}
 }
@@ -223,22 +231,6 @@ func (t *Leases) FreeAgain(q *LeasedQueue, now int64, limit int) []message.Offse
 	}
 	slices.Sort(free)
 	return free
-}
-
-// Blocks says that members have records of a queue at a time, so that it must not go on in order. What the latest acquisition of that name has
-// lent does not count.
-func (t *Leases) Blocks(q *LeasedQueue, now int64, attempt uint64) bool {
-	for _, l := range t.Of(q) {
-		if !l.Free(now) && !q.repeats(l, attempt) {
-			return true
-		}
-	}
-	return false
-}
-
-// repeats says that an acquisition is the latest one, which is made again because its answer was lost, and that it has lent this record.
-func (q *LeasedQueue) repeats(l *Lease, attempt uint64) bool {
-	return attempt != 0 && attempt == q.Attempt && l.Holder == q.Holder
 }
 
 // dueHeap has the leases of a queue by when they end.

@@ -1,0 +1,138 @@
+package rocketcore
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// fifoGroup acquires in order of message groups, and remembers who has what.
+type fifoGroup struct {
+	*library
+	store   *Store
+	holders map[message.Offset]uint64
+}
+
+func withFIFOGroup(t *testing.T, messageGroups []string, f func(*testing.T, *fifoGroup)) {
+	bubble.Test(t, func(t *testing.T) {
+		l := newLibrary(t, 1, InjectedFaults{})
+		defer l.close()
+		for _, name := range messageGroups {
+			l.writeOf(name)
+		}
+		f(t, &fifoGroup{library: l, store: l.net.leader(t), holders: map[message.Offset]uint64{}})
+	})
+}
+
+func (g *fifoGroup) asks(records int, attempt uint64) *Acquisition {
+	g.holder++
+	return &Acquisition{
+		Group: "g", Queue: g.queue, Holder: g.holder, For: time.Minute, Attempt: attempt, Ordered: true, ByMessageGroup: true, Records: records, Times: 5, Limit: 6,
+		Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
+	}
+}
+
+// gets wants these records for the first time.
+func (g *fifoGroup) gets(a *Acquisition, want ...message.Offset) {
+	g.t.Helper()
+	acquiring, err := g.store.Acquire(g.t.Context(), a)
+	must.OK(g.t, err)
+	acquired, err := acquiring.Wait(g.t.Context())
+	must.OK(g.t, err)
+	var got []message.Offset
+	for _, r := range acquired.Records {
+		got, g.holders[r.Offset] = append(got, r.Offset), a.Holder
+		if r.Count != 1 {
+			g.t.Errorf("offset %d is lent for the %dth time", r.Offset, r.Count)
+		}
+	}
+	if !slices.Equal(got, want) {
+		g.t.Fatalf("offsets %v are lent, want %v", got, want)
+	}
+}
+
+func (g *fifoGroup) accepts(offsets ...message.Offset) {
+	g.t.Helper()
+	for _, at := range offsets {
+		errs, _, err := g.store.Settle(g.t.Context(), "g", g.queue, []Settlement{{Offset: at, Holder: g.holders[at], Do: Accept}})
+		must.OK(g.t, err)
+		must.OK(g.t, errs[0])
+	}
+}
+
+// wakes says how long a member that has found nothing waits if this happens.
+func (g *fifoGroup) wakes(happens func()) time.Duration {
+	w, began := NewLeaseWaiter(), time.Now()
+	defer w.Stop()
+	w.Watch(g.store, g.asks(1, 0))
+	happens()
+	<-w.Ready()
+	return time.Since(began)
+}
+
+func TestMessageGroupsDoNotWaitForEachOther(t *testing.T) {
+	withFIFOGroup(t, []string{"a", "a", "b", "a", "c", "b"}, func(_ *testing.T, g *fifoGroup) {
+		g.gets(g.asks(1, 0), 0)
+		g.gets(g.asks(1, 0), 2)
+		g.gets(g.asks(9, 0), 4)
+		g.gets(g.asks(9, 0))
+		g.accepts(2)
+		g.gets(g.asks(9, 0), 5)
+		g.accepts(0)
+		g.gets(g.asks(9, 0), 1, 3)
+	})
+}
+
+func TestRecordWithoutMessageGroupKeepsItsPlace(t *testing.T) {
+	withFIFOGroup(t, []string{"a", "", "b"}, func(_ *testing.T, g *fifoGroup) {
+		g.gets(g.asks(1, 0), 0)
+		g.gets(g.asks(9, 0))
+		g.accepts(0)
+		g.gets(g.asks(1, 0), 1)
+		g.gets(g.asks(9, 0))
+		g.accepts(1)
+		g.gets(g.asks(9, 0), 2)
+	})
+}
+
+func TestRecordsThatWaitAreBounded(t *testing.T) {
+	withFIFOGroup(t, []string{"a", "a", "a", "a", "a", "a", "a", "b"}, func(t *testing.T, g *fifoGroup) {
+		g.gets(g.asks(1, 0), 0)
+		g.gets(g.asks(9, 0))
+		if lent, _ := g.store.LentQueue("g", g.queue); lent.Out != 6 {
+			t.Errorf("%d records are out or wait, and the limit is 6", lent.Out)
+		}
+	})
+}
+
+func TestLostAnswerIsRepeatedAfterOthersHaveAcquired(t *testing.T) {
+	withFIFOGroup(t, []string{"a", "b", "a"}, func(_ *testing.T, g *fifoGroup) {
+		g.gets(g.asks(1, 7), 0)
+		g.gets(g.asks(1, 8), 1)
+		g.gets(g.asks(1, 7), 0)
+	})
+}
+
+func TestWaitingForAMessageGroup(t *testing.T) {
+	withFIFOGroup(t, []string{"a", "a"}, func(t *testing.T, g *fifoGroup) {
+		g.gets(g.asks(1, 0), 0)
+		g.gets(g.asks(1, 0))
+		if waited := g.wakes(func() { g.writeOf("b") }); waited > time.Second {
+			t.Errorf("a record of another message group wakes a member after %v", waited)
+		}
+		g.gets(g.asks(1, 0), 2)
+		if waited := g.wakes(func() { g.accepts(0) }); waited > time.Second {
+			t.Errorf("the end of the record before wakes a member after %v", waited)
+		}
+		g.gets(g.asks(1, 0), 1)
+		g.writeOf("a")
+		g.gets(g.asks(1, 0))
+		if waited := g.wakes(func() {}); waited < 59*time.Second || waited > time.Minute {
+			t.Errorf("a member wakes after %v, and the leases end after a minute", waited)
+		}
+	})
+}
