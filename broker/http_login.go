@@ -130,7 +130,7 @@ func (b *Broker) checkToken(o *Options, token string) (user string, ends time.Ti
 	err = errors.New("no listener takes tokens (sasl.enabled.mechanisms)")
 	for _, l := range o.Listeners {
 		if with := o.loginsOf(l); err != nil && l.SASL && slices.Contains(split(with.Mechanisms), sasl.OAuthBearer) {
-			user, ends, err = b.checker(with.Tokens)(token)
+			user, ends, err = b.checker(with.Tokens).User(token)
 		}
 	}
 	return user, ends, err

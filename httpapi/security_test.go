@@ -189,8 +189,8 @@ func TestTokens(t *testing.T) {
 	must.OK(t, err)
 	encode := base64.RawURLEncoding.EncodeToString
 	keys := fmt.Sprintf(`{"keys":[{"kty":"EC","crv":"P-256","kid":"k","x":"%s","y":"%s"}]}`, encode(point[1:33]), encode(point[33:]))
-	token := func(left time.Duration) string {
-		signed := encode([]byte(`{"alg":"ES256","kid":"k"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"alice","exp":%d}`, time.Now().Add(left).Unix()))
+	token := func(user string, left time.Duration) string {
+		signed := encode([]byte(`{"alg":"ES256","kid":"k"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"%s","exp":%d}`, user, time.Now().Add(left).Unix()))
 		sum := sha256.Sum256([]byte(signed))
 		r, s, err := ecdsa.Sign(rand.Reader, key, sum[:])
 		must.OK(t, err)
@@ -198,7 +198,10 @@ func TestTokens(t *testing.T) {
 	}
 	c := start(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0,HTTP://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file://"+writeFile(t, keys))
 	c.want(401, "GET /topics", "login_required")
-	c.with("Authorization", "Bearer "+token(-time.Hour)).want(401, "GET /topics", "login_failed")
-	c.with("Authorization", "Bearer "+token(time.Hour)).want(200, `POST /topics/orders/messages {"messages":[{}]}`)
-	c.want(200, `POST /session {"token":"`+token(time.Hour)+`"}`, "User:alice")
+	c.with("Authorization", "Bearer "+token("alice", -time.Hour)).want(401, "GET /topics", "login_failed")
+	c.with("Authorization", "Bearer "+token("alice", time.Hour)).want(200, `POST /topics/orders/messages {"messages":[{}]}`)
+	for _, unfit := range []string{strings.Repeat("a", 256), `ali\u0000ce`} {
+		c.with("Authorization", "Bearer "+token(unfit, time.Hour)).want(401, "GET /topics", "login_failed")
+	}
+	c.want(200, `POST /session {"token":"`+token("alice", time.Hour)+`"}`, "User:alice")
 }

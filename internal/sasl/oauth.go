@@ -11,6 +11,14 @@ const OAuthBearer = "OAUTHBEARER"
 // Tokens says whose token one is, and until when it is good.
 type Tokens func(token string) (user string, ends time.Time, err error)
 
+// User checks a token, and that its user has a name which one with a password could have.
+func (check Tokens) User(token string) (user string, ends time.Time, err error) {
+	if user, ends, err = check(token); err == nil && !isName(user) {
+		return "", ends, ErrIdentity
+	}
+	return user, ends, err
+}
+
 // BeginOAuth begins a login by OAUTHBEARER.
 func BeginOAuth(check Tokens) Exchange { return &oauth{check: check} }
 
@@ -46,12 +54,12 @@ func (o *oauth) Next(message []byte) ([]byte, error) {
 	if token == "" || o.check == nil {
 		return nil, ErrMessage
 	}
-	user, ends, err := o.check(token)
+	user, ends, err := o.check.User(token)
 	if err != nil {
 		o.refused = err
 		return []byte(`{"status":"invalid_token"}`), nil
 	}
-	if identity := strings.TrimPrefix(header[1], "a="); !isName(user) || identity != "" && identity != user {
+	if identity := strings.TrimPrefix(header[1], "a="); identity != "" && identity != user {
 		return nil, ErrIdentity
 	}
 	o.user, o.ends = user, ends
