@@ -126,6 +126,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := b.bindListeners(); err != nil {
 		return err
 	}
+	b.keepSelfSigned()
 	b.warnIfOpen()
 	if b.opts.Web != nil {
 		if b.api, err = newAPI(b); err != nil {

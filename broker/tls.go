@@ -136,13 +136,14 @@ func (t *TLS) asksForCertificates() bool {
 
 // clientTLS secures the connections of a listener's clients.
 type clientTLS struct {
-	store    *certificates.Store // nil: they are shown a certificate of no authority
-	asks     tls.ClientAuthType
-	oldest   uint16 // version
-	newest   uint16
-	ciphers  []uint16
-	rules    principalRules
-	optional bool // clients that speak without TLS are let in, too
+	store      *certificates.Store             // nil: they are shown a certificate of no authority
+	selfSigned func() (tls.Certificate, error) // that one
+	asks       tls.ClientAuthType
+	oldest     uint16 // version
+	newest     uint16
+	ciphers    []uint16
+	rules      principalRules
+	optional   bool // clients that speak without TLS are let in, too
 }
 
 // secureClients prepares what secures the connections of a listener's clients; nil where nothing does.
@@ -165,7 +166,7 @@ func (o *Options) secureClients(l Listener) (*clientTLS, error) {
 }
 
 func (o *Options) secureBy(l Listener, t *TLS, asks tls.ClientAuthType) (c *clientTLS, err error) {
-	c = &clientTLS{asks: asks}
+	c = &clientTLS{asks: asks, selfSigned: wire.OwnCertificate}
 	if c.oldest, c.newest, err = t.versions(); err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
@@ -195,7 +196,7 @@ func (c *clientTLS) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 		SessionTicketsDisabled: true, // each connection shows the certificates of its day
 	}
 	if c.store == nil {
-		own, err := wire.OwnCertificate()
+		own, err := c.selfSigned()
 		config.Certificates = []tls.Certificate{own}
 		return config, err
 	}

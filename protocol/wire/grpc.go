@@ -2,19 +2,16 @@ package wire
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
-	"math/big"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/duolog/duolog/internal/certificates"
 )
 
 // RocketMQ 5's newer clients speak gRPC, with TLS unless they are told otherwise. They show their users what a call was answered and
@@ -106,13 +103,11 @@ func (c *Conn) answerGRPC(advice string) {
 
 // OwnCertificate makes a certificate of no authority, once. It is for those who check none, as RocketMQ's clients do; others say that they don't trust it.
 var OwnCertificate = sync.OnceValues(func() (tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	certificate, key, err := certificates.SelfSigned()
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Now().AddDate(10, 0, 0)}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+	return tls.X509KeyPair(certificate, key)
 })
 
 // begun is a connection of which the first bytes were read already.
