@@ -138,9 +138,7 @@ func (b *Broker) checkToken(o *Options, token string) (user string, ends time.Ti
 
 func (b *Broker) credential(user string, m scram.Mechanism) (scram.Credential, bool) {
 	if meta := b.metadata.Load(); meta != nil {
-		if known, ok := meta.Image().User(user); ok {
-			return known.Credential(m)
-		}
+		return meta.Image().LoginCredential(user, m)
 	}
 	return scram.Credential{}, false
 }

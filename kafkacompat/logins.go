@@ -28,9 +28,5 @@ func (f *Front) loginsOf(listener string) kafka.Logins {
 
 // credential finds what the cluster keeps of a user's password.
 func (f *Front) credential(user string, m scram.Mechanism) (scram.Credential, bool) {
-	known, ok := f.node.Image().User(user)
-	if !ok {
-		return scram.Credential{}, false
-	}
-	return known.Credential(m)
+	return f.node.Image().LoginCredential(user, m)
 }

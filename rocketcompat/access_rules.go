@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -116,8 +115,8 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 		hosts = []string{image.Wildcard}
 	}
 	for _, host := range hosts {
-		if _, err := netip.ParseAddr(host); err != nil && host != image.Wildcard {
-			return nil, refuse(remoting.NoPermission, "%q is no address; ranges of addresses are not served", clip(host))
+		if _, ok := image.HostRange(host); !ok && host != image.Wildcard {
+			return nil, refuse(remoting.NoPermission, "%q is no address and no range of addresses, such as 10.0.0.7 or 10.0.0.0/24", clip(host))
 		}
 		for _, action := range e.Actions {
 			i := slices.IndexFunc(words, func(w word) bool { return strings.EqualFold(w.action, strings.TrimSpace(action)) })

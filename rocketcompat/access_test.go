@@ -41,7 +41,7 @@ func TestUsersOfRocketMQ(t *testing.T) {
 		{remoting.AuthCreateUser, "alice", `{"username":"alice","password":"pencil","userType":"Normal"}`, remoting.Success, ""},
 		{remoting.AuthCreateUser, "alice", `{"password":"pencil"}`, remoting.Success, ""},
 		{remoting.AuthCreateUser, "alice", `{"password":"pen"}`, remoting.NoPermission, "exists"},
-		{remoting.AuthUpdateUser, "alice", `{"userStatus":"disable"}`, remoting.NoPermission, "can't be disabled"},
+		{remoting.AuthUpdateUser, "alice", `{"userStatus":"asleep"}`, remoting.NoPermission, "there are enable and disable"},
 		{remoting.AuthUpdateUser, "alice", `{"userType":"Odd"}`, remoting.NoPermission, "there are Super and Normal"},
 		{remoting.AuthGetUser, "alice", "", remoting.Success, `{"username":"alice","userType":"Normal","userStatus":"enable"}`},
 		{remoting.AuthUpdateUser, "alice", `{"userType":"super"}`, remoting.Success, ""},
@@ -65,6 +65,31 @@ func TestUsersOfRocketMQ(t *testing.T) {
 	}
 }
 
+// TestDisabledUsers: they can neither sign nor log in, also with a new password, until they are enabled again.
+func TestDisabledUsers(t *testing.T) {
+	n, c, _ := openSigned(t, "admin", "alice")
+	for _, step := range []struct {
+		change, status string
+		in             bool
+	}{
+		{`{"userStatus":"disable"}`, "disable", false},
+		{`{"password":"password of alice"}`, "disable", false},
+		{`{"userStatus":"enable"}`, "enable", true},
+	} {
+		if code, says := access(t, c, remoting.AuthUpdateUser, step.change, "username", "alice"); code != remoting.Success {
+			t.Fatal(code, says)
+		}
+		if _, shown := access(t, c, remoting.AuthGetUser, "", "username", "alice"); !strings.Contains(shown, `"userStatus":"`+step.status) {
+			t.Errorf("after %s the user is %s", step.change, shown)
+		}
+		answer := c.call(signed(remoting.NewRequest(remoting.GetBrokerClusterInfo), "alice", "password of alice"))
+		_, logsIn := n.Image().LoginCredential("alice", scram.SHA256)
+		if signs := remoting.ResponseCode(answer.Code) == remoting.Success; signs != step.in || logsIn != step.in {
+			t.Errorf("after %s the user signs: %v, and logs in: %v", step.change, signs, logsIn)
+		}
+	}
+}
+
 // TestRulesOfRocketMQ: its tools set and show the rules that Kafka's do.
 func TestRulesOfRocketMQ(t *testing.T) {
 	n, c, _ := openSigned(t, "admin", "alice")
@@ -77,7 +102,7 @@ func TestRulesOfRocketMQ(t *testing.T) {
 	}
 	for _, entry := range []string{
 		`{"resource":"Topic:orders","actions":["Pub","Sub"],"decision":"Allow"}`,
-		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1","10.0.0.2"],"decision":"allow"}`, // in place of the one before
+		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1","10.1.0.0/16"],"decision":"allow"}`, // in place of the one before
 		`{"resource":"Group:bill*","actions":["Sub","Get"],"decision":"Allow"}`,
 		`{"resource":"Cluster:shop","actions":["Update"],"decision":"Deny"}`,
 	} {
@@ -87,7 +112,7 @@ func TestRulesOfRocketMQ(t *testing.T) {
 	}
 	want := `{"subject":"User:alice","policies":[{"policyType":"Custom","entries":[` +
 		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1"],"decision":"Allow"},` +
-		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.2"],"decision":"Allow"},` +
+		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.1.0.0/16"],"decision":"Allow"},` +
 		`{"resource":"Group:bill*","actions":["Sub","Get"],"sourceIps":[],"decision":"Allow"},` +
 		`{"resource":"Cluster:*","actions":["Update"],"sourceIps":[],"decision":"Deny"}]}]}`
 	if _, says := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); says != want {
@@ -101,7 +126,7 @@ func TestRulesOfRocketMQ(t *testing.T) {
 		`{"resource":"Topic:a","actions":["Any"],"decision":"Allow"}`:                                       "no action",
 		`{"resource":"Topic:a","actions":[],"decision":"Allow"}`:                                            "names no action",
 		`{"resource":"Topic:a","actions":["Pub"],"decision":"Perhaps"}`:                                     "Allow and Deny",
-		`{"resource":"Topic:a","actions":["Pub"],"sourceIps":["10.0.0.0/8"],"decision":"Allow"}`:            "no address",
+		`{"resource":"Topic:a","actions":["Pub"],"sourceIps":["10.0.0.0/33"],"decision":"Allow"}`:           "no address",
 		`{"resource":"Topic:a","actions":["Pub"],"decision":"Allow"}]},{"policyType":"Default","entries":[`: "not served",
 		``: "no entry",
 	} {

@@ -16,11 +16,12 @@ import (
 // AUTH_CREATE_USER and its kin (class AuthenticationMetadataManagerImpl): the same users who log in by Kafka's protocol. Their passwords come in clear,
 // and are kept encrypted, because signatures are checked by them.
 
-// Types of users, and the one status that all have.
+// Types of users, and their statuses.
 const (
 	superUser  = "Super"
 	normalUser = "Normal"
 	enabled    = "enable"
+	disabled   = "disable"
 )
 
 // saltBytes is the usual length of a salt.
@@ -41,8 +42,8 @@ func accessUser(r *request) (remoting.AccessUser, error) {
 		}
 	}
 	u.Name = name
-	if u.Status != "" && !strings.EqualFold(u.Status, enabled) {
-		return u, refuse(remoting.NoPermission, "a user can't be disabled here: remove the user, or deny what the user does by a rule")
+	if u.Status != "" && !strings.EqualFold(u.Status, enabled) && !strings.EqualFold(u.Status, disabled) {
+		return u, refuse(remoting.NoPermission, "the status of user %q is %q, there are %s and %s", clip(name), clip(u.Status), enabled, disabled)
 	}
 	return u, nil
 }
@@ -79,6 +80,11 @@ func updateUser(ctx context.Context, r *request) *remoting.Command {
 func (f *Front) setUser(ctx context.Context, u remoting.AccessUser) error {
 	if u.Password != "" {
 		if err := f.setPassword(ctx, u.Name, u.Password); err != nil {
+			return err
+		}
+	}
+	if u.Status != "" && !strings.EqualFold(u.Status, f.userStatus(u.Name)) {
+		if err := f.alter(ctx, &controller.DisableUser{User: u.Name, Disabled: strings.EqualFold(u.Status, disabled)}); err != nil {
 			return err
 		}
 	}
@@ -179,7 +185,14 @@ func listUsers(r *request) *remoting.Command {
 
 // shownUser is a user without the password.
 func (f *Front) shownUser(name string) remoting.AccessUser {
-	return remoting.AccessUser{Name: name, Type: f.userType(name), Status: enabled}
+	return remoting.AccessUser{Name: name, Type: f.userType(name), Status: f.userStatus(name)}
+}
+
+func (f *Front) userStatus(name string) string {
+	if u, ok := f.cluster.Image().User(name); ok && u.Disabled {
+		return disabled
+	}
+	return enabled
 }
 
 // userType says whether a user may do everything, by super.users or by rules.

@@ -46,7 +46,7 @@ func (f *Front) Identify(c authorizer.Client, accessKey string, fits func(secret
 	}
 	why := "the secret key is not the user's password"
 	if !kept {
-		why = "there is no such user, or no password is kept for signatures (duolog user add --rocketmq)"
+		why = "there is no such user, the user is disabled, or no password is kept for signatures (duolog user add --rocketmq)"
 	}
 	f.noteBadSignature(c, accessKey, why, required)
 	if !required {
@@ -62,9 +62,9 @@ func (f *Front) noteBadSignature(c authorizer.Client, accessKey, why string, ref
 	}
 }
 
-// secretOf is a user's password, or noSecret if none is kept.
+// secretOf is a user's password, or noSecret if none is kept or the user is disabled.
 func (f *Front) secretOf(accessKey string) (secret string, kept bool) {
-	if user, ok := f.cluster.Image().User(accessKey); ok {
+	if user, ok := f.cluster.Image().User(accessKey); ok && !user.Disabled {
 		if password, ok := f.passwords.Open(user.Name, user.Password); ok {
 			return password, true
 		}

@@ -121,7 +121,7 @@ var table = withUnserved(map[remoting.RequestCode]entry{
 	remoting.UpdateAndGetGroupForbidden:           serves(deferred(groupForbidden), ""),
 
 	remoting.AuthCreateUser: serves(deferred(createUser), "the users who log in by Kafka's protocol, too"),
-	remoting.AuthUpdateUser: serves(deferred(updateUser), "users can't be disabled"),
+	remoting.AuthUpdateUser: serves(deferred(updateUser), ""),
 	remoting.AuthDeleteUser: serves(deferred(deleteUser), "with the user's rules"),
 	remoting.AuthGetUser:    serves(now(getUser), "without the password"),
 	remoting.AuthListUser:   serves(now(listUsers), "without the passwords"),

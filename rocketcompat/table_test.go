@@ -107,8 +107,8 @@ const differences = `
 ## Dashboard and exporter
 
 The RocketMQ Dashboard (2.1.1) and rocketmq-exporter (0.0.3) need the address of a name server, and the keys of a user where clients sign. The Dashboard's
-pages for the cluster, topics, consumers, producers, messages, dead letters, traces and ACL 2 are served. Its ACL page can't disable a user or allow a
-range of addresses: both are refused with a reason. The exporter gets its metrics of topics, groups, clients and the broker's runtime.
+pages for the cluster, topics, consumers, producers, messages, dead letters, traces and ACL 2 are served. The exporter gets its metrics of
+topics, groups, clients and the broker's runtime.
 
 ## What is different from Apache RocketMQ
 

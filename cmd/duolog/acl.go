@@ -53,7 +53,7 @@ func (d *dial) addACL() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&deny, "deny", false, "forbid it, whatever other rules allow")
-	cmd.Flags().StringVar(&host, "host", image.Wildcard, "only for clients at this address")
+	cmd.Flags().StringVar(&host, "host", image.Wildcard, "only for clients at this address, or in this range: 10.0.0.0/24")
 	return cmd
 }
 

@@ -103,8 +103,8 @@ func concerns(r *image.Rule, c Client) bool {
 	if r.Host == image.Wildcard {
 		return true
 	}
-	host, err := netip.ParseAddr(r.Host)
-	return err == nil && host.Unmap() == c.Address.Unmap().WithZone("")
+	hosts, ok := image.HostRange(r.Host)
+	return ok && hosts.Contains(c.Address.Unmap().WithZone(""))
 }
 
 // covers says whether a rule is about an operation. Who may do something may also look at it; who may not may still be allowed to look.

@@ -107,7 +107,10 @@ func TestAgainstPlainEvaluator(t *testing.T) {
 
 func TestHostsByAnySpelling(t *testing.T) {
 	s := &Settings{On: true}
-	for host, address := range map[string]string{"0:0:0:0:0:0:0:1": "::1", "::1": "::1", "10.0.0.1": "::ffff:10.0.0.1", "fe80::1": "fe80::1%eth0"} {
+	for host, address := range map[string]string{
+		"0:0:0:0:0:0:0:1": "::1", "::1": "::1", "10.0.0.1": "::ffff:10.0.0.1", "fe80::1": "fe80::1%eth0",
+		"10.0.0.0/16": "10.0.255.3", "10.0.0.7/24": "::ffff:10.0.0.9", "::ffff:10.0.0.0/112": "10.0.3.3", "2001:db8::/32": "2001:db8:1::5",
+	} {
 		img, err := new(image.Image).Apply(&image.Rules{Pattern: image.Pattern{Type: image.TopicResource, Match: image.Literal, Name: "t"},
 			Rules: []image.Rule{{Principal: "User:a", Host: host, Operation: image.Read, Permission: image.Allow}}})
 		if err != nil {

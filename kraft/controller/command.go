@@ -40,6 +40,7 @@ const (
 	KindCreateACLs          Kind = 24
 	KindDeleteACLs          Kind = 25
 	KindAlterQuotas         Kind = 26
+	KindDisableUser         Kind = 27
 )
 
 // Bounds of one command; what is above is refused before it reaches the log.
@@ -212,6 +213,8 @@ func newCommand(kind Kind) Command {
 		return new(DeleteACLs)
 	case KindAlterQuotas:
 		return new(AlterQuotas)
+	case KindDisableUser:
+		return new(DisableUser)
 	default:
 		return nil
 	}

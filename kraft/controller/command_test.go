@@ -69,6 +69,7 @@ func samples() []Command {
 			Changes:   []CredentialChange{{User: "alice", Credential: scram.New(scram.SHA512, []byte("salt"), []byte("salted"), 4096)}},
 			Passwords: []KeptPassword{{"alice", "sealed"}},
 		},
+		&DisableUser{User: "alice", Disabled: true},
 		&AlterQuotas{Changes: []QuotaChange{{
 			Entity: image.QuotaEntity{User: image.QuotaOf("alice"), ClientID: image.AllOthers},
 			Limits: []LimitChange{{Name: ProducerByteRate, Value: 1024}, {Name: RequestPercentage, Remove: true}},

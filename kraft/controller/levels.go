@@ -49,7 +49,7 @@ const (
 	// The metadata has rules about who may do what.
 	permissionsLevel = 7
 
-	// The metadata keeps passwords, encrypted, for those who sign requests.
+	// The metadata keeps passwords, encrypted, for those who sign requests, and knows users who are disabled.
 	signaturesLevel = 8
 
 	// Groups of Kafka's consumers have filters.
@@ -86,6 +86,7 @@ var levels = []struct {
 	{KindReportInSync, 1, inSyncLevel, "telling which replicas are in sync"},
 	{KindAlterUsers, 1, usersLevel, "a change of users"},
 	{KindAlterUsers, 2, signaturesLevel, "to keep a password for signatures"},
+	{KindDisableUser, 1, signaturesLevel, "to disable a user"},
 	{KindAlterQuotas, 1, quotasLevel, "a quota"},
 	{KindCreateACLs, 1, permissionsLevel, "a rule about who may do what"},
 	{KindDeleteACLs, 1, permissionsLevel, "to delete rules about who may do what"},

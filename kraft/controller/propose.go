@@ -31,6 +31,7 @@ func (*AlterGroupConfigs) answers(*AlterConfigsResult) {}
 func (*AlterNodeSettings) answers(*AlterConfigsResult) {}
 func (*AlterUsers) answers(*AlterConfigsResult)        {}
 func (*CreateACLs) answers(*AlterConfigsResult)        {}
+func (*DisableUser) answers(*AlterConfigsResult)       {}
 func (*AlterQuotas) answers(*AlterConfigsResult)       {}
 func (*DeleteACLs) answers(*DeleteACLsResult)          {}
 func (*CreateShard) answers(*CreateShardResult)        {}

@@ -111,7 +111,7 @@ func (c *CredentialChange) plan(img *image.Image) (image.Record, error) {
 	}
 	next := &image.User{Name: c.User}
 	if u, ok := img.User(c.User); ok {
-		next.Credentials = slices.Clone(u.Credentials)
+		next.Credentials, next.Disabled = slices.Clone(u.Credentials), u.Disabled
 	}
 	i, found := slices.BinarySearchFunc(next.Credentials, c.Credential.Mechanism, func(have scram.Credential, want scram.Mechanism) int {
 		return cmp.Compare(have.Mechanism, want)

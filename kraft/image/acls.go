@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"net/netip"
 	"strings"
 
 	"github.com/duolog/duolog/kraft/internal/enc"
@@ -236,4 +237,18 @@ func decodeRules(key []byte, r *enc.Reader) *Rules {
 		})
 	}
 	return rules
+}
+
+// HostRange is the addresses that a rule's host stands for: one, or a range such as 10.0.0.0/24. False says that it is neither.
+func HostRange(host string) (netip.Prefix, bool) {
+	if !strings.Contains(host, "/") {
+		one, err := netip.ParseAddr(host)
+		return netip.PrefixFrom(one.Unmap(), one.Unmap().BitLen()), err == nil && one.Zone() == ""
+	}
+	many, err := netip.ParsePrefix(host)
+	const mappedBits = 96 // before the IPv4 address in ::ffff:10.0.0.0
+	if err == nil && many.Addr().Is4In6() && many.Bits() >= mappedBits {
+		many = netip.PrefixFrom(many.Addr().Unmap(), many.Bits()-mappedBits)
+	}
+	return many, err == nil
 }

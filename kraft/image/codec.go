@@ -28,15 +28,16 @@ const (
 // recordVersion is the version written for every kind, but for shards whose replicas have changed, or are changing, and for nodes in
 // a rack or with one role.
 const (
-	recordVersion  = 1
-	rackVersion    = 2 // of a node: Rack follows
-	roleVersion    = 3 // of a node: Rack and Role follow
-	drainedVersion = 4 // of a node: the same, and it is Drained
-	settledVersion = 2 // of a shard: Settled follows
-	movingVersion  = 3 // of a shard: Settled, Retiring and Before follow
-	behindVersion  = 4 // of a shard: these and Behind follow
-	floorVersion   = 2 // of a cluster: EpochFloor follows
-	signerVersion  = 2 // of a user: Password follows
+	recordVersion   = 1
+	rackVersion     = 2 // of a node: Rack follows
+	roleVersion     = 3 // of a node: Rack and Role follow
+	drainedVersion  = 4 // of a node: the same, and it is Drained
+	settledVersion  = 2 // of a shard: Settled follows
+	movingVersion   = 3 // of a shard: Settled, Retiring and Before follow
+	behindVersion   = 4 // of a shard: these and Behind follow
+	floorVersion    = 2 // of a cluster: EpochFloor follows
+	signerVersion   = 2 // of a user: Password follows
+	disabledVersion = 3 // of a user who is disabled: Password follows, also if it is empty
 )
 
 // versionOf is the oldest version that holds all of a record.
@@ -47,6 +48,9 @@ func versionOf(r Record) uint64 {
 			return floorVersion
 		}
 	case *User:
+		if r.Disabled {
+			return disabledVersion
+		}
 		if r.Password != "" {
 			return signerVersion
 		}
@@ -104,7 +108,7 @@ func encodeValue(r Record) []byte {
 		encodeQuorum(&w, r)
 	case *User:
 		encodeUser(&w, r)
-		if r.Password != "" {
+		if r.Password != "" || r.Disabled {
 			w.String(string(r.Password))
 		}
 	case *Rules:
@@ -244,7 +248,7 @@ func DecodeRecord(key, value []byte) (Record, error) {
 	case KindNode:
 		newest = drainedVersion
 	case KindUser:
-		newest = signerVersion
+		newest = disabledVersion
 	}
 	if r.Err() == nil && (version < recordVersion || version > newest) {
 		return nil, fmt.Errorf("%v, version %d: %w", kind, version, ErrUnknownVersion)
@@ -254,7 +258,7 @@ func DecodeRecord(key, value []byte) (Record, error) {
 		c.EpochFloor = int32(r.Int(0, math.MaxInt32))
 	}
 	if u, ok := record.(*User); ok && version >= signerVersion {
-		u.Password = scram.Secret(r.String(MaxPasswordBytes))
+		u.Password, u.Disabled = scram.Secret(r.String(MaxPasswordBytes)), version == disabledVersion
 	}
 	if s, ok := record.(*Shard); ok && version >= settledVersion {
 		decodeMove(s, version, r)

@@ -100,6 +100,9 @@ func describeUser(u *User) string {
 	if u.Password != "" {
 		b.WriteString(" signatures")
 	}
+	if u.Disabled {
+		b.WriteString(" disabled")
+	}
 	return b.String()
 }
 

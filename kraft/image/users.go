@@ -16,6 +16,8 @@ type User struct {
 	Credentials []scram.Credential
 	// Password is the password itself, encrypted by a key that the metadata does not have (package passwords). Empty: it is not kept.
 	Password scram.Secret
+	// Disabled keeps the user from logging in and from signing.
+	Disabled bool
 }
 
 // Bounds of a credential.
@@ -39,6 +41,14 @@ func (u *User) Credential(m scram.Mechanism) (scram.Credential, bool) {
 
 // User finds a user by name.
 func (i *Image) User(name string) (*User, bool) { return i.users.Get(ordered.String(name)) }
+
+// LoginCredential finds what a user logs in by with a mechanism. One who is disabled has none.
+func (i *Image) LoginCredential(name string, m scram.Mechanism) (scram.Credential, bool) {
+	if u, ok := i.User(name); ok && !u.Disabled {
+		return u.Credential(m)
+	}
+	return scram.Credential{}, false
+}
 
 // Users yields every user, by name.
 func (i *Image) Users() iter.Seq[*User] { return i.users.Values() }

@@ -103,7 +103,7 @@ func (l *login) check() error {
 		return fmt.Errorf("%w: %s has not done so again in time (connections.max.reauth.ms)", wire.ErrLogin, l.user)
 	}
 	if l.mechanism != sasl.OAuthBearer && !l.Users.Has(l.user) {
-		return fmt.Errorf("%w: user %s was removed", wire.ErrLogin, l.user)
+		return fmt.Errorf("%w: user %s was removed or disabled", wire.ErrLogin, l.user)
 	}
 	return nil
 }

@@ -198,13 +198,16 @@ var accessVerbs = []verb{
 	{name: "getUser", note: noPasswords, steps: []step{see("getUser -b $broker -u alice", "alice .*Normal +enable")}},
 	{name: "createAcl", steps: []step{do("createAcl -b $broker -s User:alice -r Topic:orders -a Pub -d Allow", "success")}},
 	{name: "getAcl", steps: []step{see("getAcl -b $broker -s User:alice", `Topic:orders +\[Pub\].*Allow`)}},
-	{name: "updateAcl", steps: []step{do("updateAcl -b $broker -s User:alice -r Topic:orders -a Sub -d Deny", "success")}},
-	{name: "listAcl", steps: []step{see("listAcl -b $broker", `Topic:orders +\[Sub\].*Deny`, "!Pub")}},
+	{name: "updateAcl", steps: []step{do("updateAcl -b $broker -s User:alice -r Topic:orders -a Sub -i 10.1.0.0/16 -d Deny", "success")}},
+	{name: "listAcl", steps: []step{see("listAcl -b $broker", `Topic:orders +\[Sub\].*10.1.0.0/16.*Deny`, "!Pub")}},
 	{name: "deleteAcl", steps: []step{
 		do("deleteAcl -b $broker -s User:alice", "success"),
 		see("listAcl -b $broker", "!alice"),
 	}},
-	{name: "updateUser", note: "a user can't be disabled: delete it, or deny by a rule", steps: []step{
+	{name: "updateUser", steps: []step{
+		do("updateUser -b $broker -u alice -s disable", "success"),
+		see("getUser -b $broker -u alice", "alice .*disable"),
+		do("updateUser -b $broker -u alice -s enable", "success"),
 		do("updateUser -b $broker -u alice -t Super", "success"),
 	}},
 	{name: "listUser", note: noPasswords, steps: []step{see("listUser -b $broker", "alice .*Super")}},
