@@ -2,6 +2,7 @@ package broker
 
 import (
 	"math"
+	"runtime"
 	"strconv"
 
 	"github.com/duolog/duolog/kafkacompat"
@@ -56,9 +57,16 @@ type fetchField struct{ number[int] }
 
 func (f fetchField) get(o *Options) string { return strconv.Itoa(o.kafka().MaxFetchBytes) }
 
+// proposals bounds what waits for a shard's log. Two rounds of writing keep the disk busy. More would only wait, and leave the processors' caches
+// before it is written, so the bound grows with the processors. One command is always taken, however large.
+func (m allowance) proposals(processors int) int64 {
+	const perProcessor = 8 << 20
+	return m.share(32, 2<<20, min(int64(max(processors, 2))*perProcessor, 128<<20))
+}
+
 // store bounds what a shard holds: proposals, the tail of the log, caches.
 func (m allowance) store(o *rocketcore.Options) {
-	o.Log.ProposalBytes = m.share(32, int64(o.Log.CommandBytes), 128<<20)
+	o.Log.ProposalBytes = m.proposals(runtime.GOMAXPROCS(0))
 	o.Log.TailBytes = m.share(64, 2<<20, 8<<20)
 	o.Log.ApplyBytes = m.share(64, 2<<20, 32<<20)
 	o.IndexCacheBytes = m.share(64, 2<<20, 32<<20)

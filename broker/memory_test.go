@@ -37,3 +37,15 @@ func TestBoundsFitTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestProposalsFollowTheMachine(t *testing.T) {
+	for _, c := range []struct {
+		memory     allowance
+		processors int
+		want       int64
+	}{{24 << 30, 1, 16 << 20}, {24 << 30, 2, 16 << 20}, {24 << 30, 8, 64 << 20}, {24 << 30, 96, 128 << 20}, {256 << 20, 8, 8 << 20}, {16 << 20, 8, 2 << 20}} {
+		if got := c.memory.proposals(c.processors); got != c.want {
+			t.Errorf("%d bytes and %d processors: %d, want %d", c.memory, c.processors, got, c.want)
+		}
+	}
+}

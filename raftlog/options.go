@@ -43,7 +43,7 @@ type Options struct {
 	RoundBytes int
 	// OverlapBytes of waiting proposals begin a round while the last one's sync is under way. Default 512 KiB.
 	OverlapBytes int
-	// ProposalBytes bounds the commands that are queued or not yet applied. Default 128 MiB.
+	// ProposalBytes bounds the commands that are queued or not yet applied. The last one that is taken may exceed it. Default 128 MiB.
 	ProposalBytes int64
 	// ApplyBytes bounds the committed entries handed to the apply goroutine and not yet applied. Default 32 MiB.
 	ApplyBytes int64
@@ -128,7 +128,7 @@ func (o Options) Validate() error {
 	check(o.CommandBytes > 0, "command bytes are %d, must be positive", o.CommandBytes)
 	check(o.BundleBytes > 0 && o.BundleBytes <= o.CommandBytes, "bundle bytes are %d, must lie in 1..%d", o.BundleBytes, o.CommandBytes)
 	check(o.BundleWeight > 0 && o.BundleWeight < 1<<20, "bundle weight is %d, must lie in 1..%d", o.BundleWeight, 1<<20-1)
-	check(o.ProposalBytes >= int64(o.CommandBytes), "proposal bytes are %d, less than one command of %d", o.ProposalBytes, o.CommandBytes)
+	check(o.ProposalBytes > 0, "proposal bytes are %d, must be positive", o.ProposalBytes)
 	check(o.ElectionTicks > o.HeartbeatTicks && o.HeartbeatTicks > 0, "election ticks %d must exceed heartbeat ticks %d",
 		o.ElectionTicks, o.HeartbeatTicks)
 	return errors.Join(errs...)
