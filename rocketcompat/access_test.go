@@ -53,6 +53,9 @@ func TestUsersOfRocketMQ(t *testing.T) {
 			t.Errorf("%v %s %s: %v %s", test.code, test.name, test.body, code, says)
 		}
 	}
+	if _, says := access(t, c, remoting.AuthListUser, "", "filter", "nobody"); says != "[]" {
+		t.Errorf("no users are listed as %q", says)
+	}
 	alice, _ := n.Image().User("alice")
 	if c, ok := alice.Credential(scram.SHA256); !ok || !c.Matches("pencil") {
 		t.Error("the user can't log in by Kafka's protocol")

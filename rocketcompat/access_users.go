@@ -171,14 +171,11 @@ func getUser(r *request) *remoting.Command {
 
 func listUsers(r *request) *remoting.Command {
 	filter, _ := r.Fields.Get("filter")
-	var all []remoting.AccessUser
+	all := []remoting.AccessUser{} // the Dashboard fails on an answer without a list
 	for u := range r.front.cluster.Image().Users() {
 		if strings.Contains(u.Name, filter) {
 			all = append(all, r.front.shownUser(u.Name))
 		}
-	}
-	if len(all) == 0 {
-		return r.ok()
 	}
 	return r.body(remoting.EncodeBody(all), nil)
 }

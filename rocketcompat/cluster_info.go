@@ -6,7 +6,25 @@ import (
 
 // clusterInfo serves GET_BROKER_CLUSTER_INFO.
 func clusterInfo(r *request) *remoting.Command {
-	return r.body(r.front.brokers(r.via()).Encode(), nil)
+	info := r.front.brokers(r.via())
+	if len(info.AlsoNamed) > 0 && r.searchesByCluster() {
+		r.front.session(r.conn).toldBothNames.Store(true)
+	}
+	return r.body(info.Encode(), nil)
+}
+
+// firstSearchByCluster is V5_3_1. From then on Java's tools search for messages only at brokers whose route names the cluster that they were given, and
+// fail if there is none (MQAdminImpl.queryMessage).
+const firstSearchByCluster = 475
+
+func (r *request) searchesByCluster() bool {
+	return r.forwarded == nil && r.Language == remoting.LanguageJava && r.Version >= firstSearchByCluster
+}
+
+// routedAsTutorial says that a client's routes have to name DefaultCluster. The Dashboard lists the clusters, searches the first of the two names, which
+// in Java's order is that one, and gives up on the error. Tools that have not listed them search the name that their user gave.
+func (r *request) routedAsTutorial() bool {
+	return r.searchesByCluster() && r.front.session(r.conn).toldBothNames.Load()
 }
 
 // brokers lists every broker that has a reachable replica. Tools use it to send a request to all brokers, so a broker that has no leader at the

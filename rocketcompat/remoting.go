@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/wire"
@@ -85,6 +86,8 @@ type session struct {
 	conn   Connection
 	front  *Front
 	number int64 // by which other nodes know it
+
+	toldBothNames atomic.Bool // of the cluster; see routedAsTutorial
 }
 
 func (s *session) Remote() netip.AddrPort { return s.conn.Remote() }
@@ -118,7 +121,7 @@ func (f *Front) session(c Connection) *session {
 	if s, ok := f.sessions.Load(c); ok {
 		return s.(*session)
 	}
-	s, known := f.sessions.LoadOrStore(c, &session{c, f, f.lastSession.Add(1)})
+	s, known := f.sessions.LoadOrStore(c, &session{conn: c, front: f, number: f.lastSession.Add(1)})
 	if !known {
 		f.numbered.Store(s.(*session).number, s)
 	}

@@ -16,8 +16,14 @@ func route(r *request) remoting.Answer {
 	if err := fields.Err(); err != nil {
 		return remoting.Reply(r.failure(err))
 	}
+	asTutorial := r.routedAsTutorial()
 	show := func() *remoting.Command {
 		found, err := r.front.Route(r.via(), topic)
+		if asTutorial {
+			for i := range found.Brokers {
+				found.Brokers[i].Cluster = tutorialCluster
+			}
+		}
 		answer := r.body(found.Encode(), err)
 		if err == nil && numbered {
 			answer.Field(remoting.PartitionsField, string(remoting.EncodeBody(r.front.partitions(topic))))

@@ -122,7 +122,8 @@ to a node (` + "`make conformance`" + `) and to Apache RocketMQ 5.5.0 (` + "`mak
 - **The names of the cluster and of its brokers** are topics as upstream: createTopic(clusterName, …) and sendMsgStatus work. No list
   has them, Kafka's least of all. A topic that somebody has created under such a name comes first.
 - **DefaultCluster** is understood as the cluster's name, too, unless it has been given one (cluster.name). Tools that list clusters
-  show both names, with the same brokers.
+  show both names, with the same brokers. A search for messages (mqadmin queryMsgByKey -c) takes the cluster's own name only.
+  cluster.name=DefaultCluster leaves one name.
 - **Topics** never lose queues: where fewer read or write queues are set than there are, the last ones are not shown to
   RocketMQ clients (rocketmq.read.queues, rocketmq.write.queues), and Kafka clients have all partitions. Permissions
   (rocketmq.perm) are RocketMQ clients' too. As upstream, a number of queues is per broker, and a topic that is closed to

@@ -162,6 +162,36 @@ func TestSystemTopics(t *testing.T) {
 	}
 }
 
+// The Dashboard finds a message by its id only if routes name the first cluster that it was told of. Everybody else gets the cluster's own name.
+func TestRoutesOfWhoListedBothNames(t *testing.T) {
+	n := openNode(t, vfs.NewMemory(), nil)
+	n.topic("orders", 1)
+	for _, test := range []struct {
+		name     string
+		language remoting.Language
+		version  int32
+		lists    bool
+		want     string
+	}{
+		{"Dashboard", remoting.LanguageJava, 479, true, "DefaultCluster"},
+		{"mqadmin queryMsgByKey -c duolog", remoting.LanguageJava, 479, false, "duolog"},
+		{"exporter", remoting.LanguageJava, 409, true, "duolog"},
+		{"duolog mqadmin", remoting.LanguageGo, 479, true, "duolog"},
+	} {
+		c := dial(t, n.nameServer(), remoting.EncodingJSON)
+		ask := func(r *remoting.Command) string {
+			r.Language, r.Version = test.language, test.version
+			return string(c.call(r).Body)
+		}
+		if test.lists {
+			ask(remoting.NewRequest(remoting.GetBrokerClusterInfo))
+		}
+		if route := ask(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); !strings.Contains(route, `"cluster":"`+test.want+`"`) {
+			t.Errorf("%s gets %s, want cluster %s", test.name, route, test.want)
+		}
+	}
+}
+
 // The names of the cluster and of its brokers have routes, may be sent to, and are templates of new topics. Nobody's list has them.
 func TestTopicsNamedAfterTheCluster(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)

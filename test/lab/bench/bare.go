@@ -8,8 +8,11 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"github.com/duolog/duolog/internal/crc32c"
 )
 
 // bareLimits measures loops that do nothing but a broker's system calls.
@@ -23,6 +26,8 @@ func (s settings) bareLimits() (string, error) {
 		{"append 8 MiB to a file, `fsync`", func() (float64, error) { return s.diskLoop(8 << 20) }},
 		{"append 64 KiB to a file, `fsync`", func() (float64, error) { return s.diskLoop(64 << 10) }},
 		{"write 1 MiB to a loopback socket, read it", s.loopbackLoop},
+		{"send a cached file to that socket by `sendfile`, as Apache Kafka does", func() (float64, error) { return s.fileLoop(sendFile) }},
+		{"the same by `pread`, CRC-32C and `write`, as duolog does", func() (float64, error) { return s.fileLoop(sendChecked()) }},
 	} {
 		rates := make([]float64, s.rounds)
 		for i := range rates {
@@ -60,8 +65,63 @@ func (s settings) diskLoop(size int) (float64, error) {
 	return rate, errors.Join(err, f.Close(), os.Remove(f.Name()))
 }
 
+// socketStep is what the loops on a socket move at a time.
+const socketStep = 1 << 20
+
 func (s settings) loopbackLoop() (float64, error) {
-	const size = 1 << 20
+	chunk := make([]byte, socketStep)
+	return s.socketLoop(func(out net.Conn) error {
+		_, err := out.Write(chunk)
+		return err
+	})
+}
+
+// A fileSender sends one step of a file, from an offset on.
+type fileSender func(out net.Conn, f *os.File, at int64) error
+
+func sendFile(out net.Conn, f *os.File, at int64) error {
+	if _, err := f.Seek(at, io.SeekStart); err != nil {
+		return err
+	}
+	_, err := io.CopyN(out, f, socketStep) // package net makes it a sendfile
+	return err
+}
+
+func sendChecked() fileSender {
+	chunk := make([]byte, socketStep)
+	want := crc32c.Sum(chunk)
+	return func(out net.Conn, f *os.File, at int64) error {
+		if _, err := f.ReadAt(chunk, at); err != nil || crc32c.Sum(chunk) != want {
+			return errors.Join(err, errors.New("the file is not read as it was written"))
+		}
+		_, err := out.Write(chunk)
+		return err
+	}
+}
+
+// fileLoop sends a file again and again that is in the kernel's cache, and too large for the processor's.
+func (s settings) fileLoop(send fileSender) (rate float64, err error) {
+	const steps = 512
+	f, err := os.CreateTemp(s.dir, "bare-")
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
+	chunk := make([]byte, socketStep)
+	for range steps {
+		if _, err := f.Write(chunk); err != nil {
+			return 0, err
+		}
+	}
+	step := int64(0)
+	return s.socketLoop(func(out net.Conn) error {
+		step++
+		return send(out, f, step%steps*socketStep)
+	})
+}
+
+// socketLoop reads what another goroutine writes to a loopback socket.
+func (s settings) socketLoop(write func(out net.Conn) error) (float64, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return 0, err
@@ -75,16 +135,16 @@ func (s settings) loopbackLoop() (float64, error) {
 	if err != nil {
 		return 0, errors.Join(err, out.Close())
 	}
-	go func() {
-		for chunk := make([]byte, size); ; {
-			if _, err := out.Write(chunk); err != nil {
-				return
-			}
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	writing.Go(func() {
+		for write(out) == nil {
 		}
-	}()
-	rate, err := s.repeat(size, func(chunk []byte) error {
+		_ = out.Close() // so a write that fails too early fails the reader
+	})
+	rate, err := s.repeat(socketStep, func(chunk []byte) error {
 		_, err := io.ReadFull(in, chunk)
 		return err
 	})
-	return rate, errors.Join(err, out.Close(), in.Close())
+	return rate, errors.Join(err, in.Close())
 }
