@@ -32,8 +32,11 @@ func (s settings) bareLimits() (string, error) {
 		rates := make([]float64, s.rounds)
 		for i := range rates {
 			syscall.Sync()
-			var err error
-			if rates[i], err = loop.run(); err != nil {
+			err := warmMemory()
+			if err == nil {
+				rates[i], err = loop.run()
+			}
+			if err != nil {
 				return "", err
 			}
 		}

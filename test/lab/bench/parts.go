@@ -13,6 +13,7 @@ type load struct {
 	cold bool     // the files leave the kernel's cache first
 	half bool     // at half of what the slowest server manages
 	warm bool     // each server does it first until its rate is steady
+	bulk bool     // it fills the page cache by hundreds of MB a second; see warmMemory
 }
 
 const grpcAddress = "ADDRESS"
@@ -49,10 +50,10 @@ const clusterNodes = 3
 var words = strings.Fields
 
 var (
-	produceOne   = load{name: "produce 1000 B, 1 producer", args: words("produce --topic large"), warm: true}
-	produceMany  = load{name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16")}
+	produceOne   = load{name: "produce 1000 B, 1 producer", args: words("produce --topic large"), warm: true, bulk: true}
+	produceMany  = load{name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16"), bulk: true}
 	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16")}
-	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true}
+	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bulk: true}
 	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true}
 )
 
@@ -60,7 +61,7 @@ var parts = []part{
 	{
 		name: "kafka", title: "Kafka's protocol", pairs: promises,
 		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync},
-		loads:   []load{produceOne, endToEnd, consume, {name: "consume 1000 B, in no cache", args: consume.args, cold: true}, produceMany, produceSmall},
+		loads:   []load{produceOne, endToEnd, consume, {name: "consume 1000 B, in no cache", args: consume.args, cold: true, bulk: true}, produceMany, produceSmall},
 	},
 	{
 		name: "tls", title: "TLS and permissions",

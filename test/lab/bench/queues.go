@@ -37,6 +37,9 @@ func (s settings) overQueues(ctx context.Context, n *node.Node, counts []int, re
 	runs := make([][]measured, len(counts))
 	for range s.rounds {
 		for i, count := range counts {
+			if err := warmMemory(); err != nil {
+				return nil, err
+			}
 			m, err := s.bench(ctx, v, "produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
 				"--partitions", fmt.Sprint(min(count, topicQueues)), "--batch", queueBatch, "--request", request, "--time", s.duration.String())
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/duolog/duolog/test/harness/node"
@@ -64,6 +65,12 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 			i := (turn + round) % len(servers)
 			if l.cold {
 				if err := node.DropCaches(servers[i].dir); err != nil {
+					return nil, err
+				}
+			}
+			if l.bulk {
+				syscall.Sync() // else the memory is cold again when the disk is idle
+				if err := warmMemory(); err != nil {
 					return nil, err
 				}
 			}
