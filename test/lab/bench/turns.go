@@ -109,7 +109,7 @@ func (s settings) prepare(ctx context.Context, servers []*server, l load) error 
 const (
 	warmingTurn  = 3 * time.Second
 	warmingTurns = 40 // at most
-	steadyTurns  = 3  // without a rate that is better by the factor steady
+	steadyTurns  = 6  // without a rate that is better by the factor steady
 	steady       = 1.05
 )
 
