@@ -42,13 +42,26 @@ func (s *Set) with(n Name, use func(*file) error) error {
 			s.files.put(f)
 		}
 		var d *damage
-		if !errors.As(err, &d) || attempt > 0 {
+		if !errors.As(err, &d) {
 			return err
 		}
-		if err := s.repair(n, err); err != nil {
-			return err
+		if attempt == 0 {
+			if err = s.repair(n, err); err == nil {
+				continue
+			}
 		}
+		if !s.needed(n) { // its segments were dropped during the repair, or right after it
+			return errGone
+		}
+		return err
 	}
+}
+
+// needed says that a file covers a segment that still stands.
+func (s *Set) needed(n Name) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.covers(n)
 }
 
 func (s *Set) open(n Name) (*file, error) {
@@ -58,10 +71,7 @@ func (s *Set) open(n Name) (*file, error) {
 // repair makes a file again, if it covers something still: who began to read before segments were dropped finds their files missing.
 func (s *Set) repair(n Name, cause error) error {
 	return s.once(n, func() error {
-		s.mu.Lock()
-		needed := s.covers(n)
-		s.mu.Unlock()
-		if !needed {
+		if !s.needed(n) {
 			return errGone
 		}
 		s.cfg.Logger.Warn("an index file is rebuilt", "file", path.Join(s.cfg.Dir, n.file()), "because", cause)
@@ -166,10 +176,7 @@ func (s *Set) merge(n Name) error {
 	}()
 	for i := range fanout {
 		child := n.child(i)
-		s.mu.Lock()
-		exists := s.covers(child)
-		s.mu.Unlock()
-		if !exists {
+		if !s.needed(child) {
 			continue
 		}
 		f, err := s.files.get(child, s.open)
