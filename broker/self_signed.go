@@ -30,6 +30,9 @@ func (b *Broker) keepSelfSigned() {
 	}
 	shown, err := b.readSelfSigned()
 	if err != nil {
+		if !errors.Is(err, vfs.ErrNotExist) {
+			b.log.Info("the node's self-signed certificate is replaced; clients that trust the old one need the new one", "file", selfSignedFile, "reason", err)
+		}
 		shown, err = b.writeSelfSigned()
 	}
 	if err != nil {
