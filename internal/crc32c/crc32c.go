@@ -13,7 +13,7 @@ var table = crc32.MakeTable(crc32.Castagnoli)
 func Sum(bufs ...[]byte) uint32 {
 	var c uint32
 	for _, b := range bufs {
-		c = crc32.Update(c, table, b)
+		c = Update(c, b)
 	}
 	return c
 }
@@ -22,7 +22,10 @@ func Sum(bufs ...[]byte) uint32 {
 func New() hash.Hash32 { return crc32.New(table) }
 
 // Update adds b to a checksum.
-func Update(c uint32, b []byte) uint32 { return crc32.Update(c, table, b) }
+func Update(c uint32, b []byte) uint32 {
+	c, b = updateLarge(c, b)
+	return crc32.Update(c, table, b)
+}
 
 // matrix is a linear map over GF(2)^32: row i is the image of bit i.
 type matrix [32]uint32

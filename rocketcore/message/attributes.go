@@ -3,10 +3,11 @@ package message
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"net/netip"
 	"slices"
+
+	"github.com/duolog/duolog/internal/crc32c"
 )
 
 // Attributes are what RocketMQ knows of a message and Kafka has no place for. The log has them in the same entry as the batch, one set for
@@ -80,7 +81,7 @@ func EncodeAttributes(attributes []Attributes) []byte {
 		b = attributes[i].appendTo(b, &before)
 		before = attributes[i]
 	}
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.LittleEndian.AppendUint32(b, crc32c.Sum(b))
 }
 
 // differs is the mask of the fields in which f and before differ.
@@ -158,7 +159,7 @@ func DecodeAttributesInto(memory []Attributes, b []byte) ([]Attributes, error) {
 		return nil, fmt.Errorf("%w: %d bytes", ErrAttributes, len(b))
 	}
 	body, sum := b[:len(b)-attributesCRCBytes], binary.LittleEndian.Uint32(b[len(b)-attributesCRCBytes:])
-	if crc := crc32.Checksum(body, castagnoli); crc != sum {
+	if crc := crc32c.Sum(body); crc != sum {
 		return nil, fmt.Errorf("%w: CRC is %08x, the bytes have %08x", ErrAttributes, sum, crc)
 	}
 	if body[0] != attributesVersion {

@@ -94,7 +94,7 @@ func TestAttributesMalformed(t *testing.T) {
 		"one byte for two":       {1, 2, 0x80, 0x02},
 		"born time of ten bytes": {1, 1, 8, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f},
 	} {
-		sealed := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli))
+		sealed := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
 		if _, err := DecodeAttributes(sealed); !errors.Is(err, ErrAttributes) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -2,7 +2,8 @@ package message
 
 import (
 	"encoding/binary"
-	"hash/crc32"
+
+	"github.com/duolog/duolog/internal/crc32c"
 )
 
 // Layout of record batch v2, big-endian (KIP-98). The CRC covers everything from attributes to the end; base offset and
@@ -38,8 +39,6 @@ const (
 	attrDeleteHorizon = 0x40
 	attrKnown         = attrCodec | attrLogAppendTime | attrTransactional | attrControl | attrDeleteHorizon
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Batch is one record batch, format version 2, as it stands in the log and on the wire. The accessors read the header and
 // need a batch that CheckBatch or Build returned; on fewer than BatchHeaderBytes they panic.
@@ -145,5 +144,5 @@ func (b Batch) WithLogAppendTime(ms int64) Batch {
 
 // seal computes the CRC.
 func (b Batch) seal() {
-	binary.BigEndian.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], castagnoli))
+	binary.BigEndian.PutUint32(b[atCRC:], crc32c.Sum(b[atAttributes:]))
 }

@@ -3,8 +3,9 @@ package message
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"math"
+
+	"github.com/duolog/duolog/internal/crc32c"
 )
 
 // minRecordBytes is the shortest record: seven fields of one byte each.
@@ -33,7 +34,7 @@ func CheckBatch(b []byte, l Limits) (Batch, error) {
 	if len(b) > l.MaxBatchBytes {
 		return nil, fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(b), l.MaxBatchBytes)
 	}
-	if crc := crc32.Checksum(b[atAttributes:], castagnoli); crc != batch.CRC() {
+	if crc := crc32c.Sum(b[atAttributes:]); crc != batch.CRC() {
 		return nil, fmt.Errorf("%w: CRC is %08x, the bytes have %08x", ErrCorrupt, batch.CRC(), crc)
 	}
 	if !batch.Codec().Known() {

@@ -126,7 +126,7 @@ func FuzzAttributes(f *testing.F) {
 	f.Add([]byte{attributesVersion, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = DecodeAttributes(b)
-		attributes, err := DecodeAttributes(binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, castagnoli)))
+		attributes, err := DecodeAttributes(binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))))
 		if err != nil {
 			if !errors.Is(err, ErrAttributes) {
 				t.Fatal(err)

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
+	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -16,8 +16,6 @@ const (
 	pageVersions  = (pageBytes - pageHead) / versionBytes
 	bufferedPages = 16 // that are written at once
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // errSpilled says that the disk did not give back what it had got. Nothing may be decided by it.
 var errSpilled = errors.New("a temporary file of the cleaner is corrupt")
@@ -81,7 +79,7 @@ func appendPage(buf []byte, versions []version) []byte {
 		binary.LittleEndian.PutUint32(b[8:], v.low)
 		binary.LittleEndian.PutUint32(b[12:], v.ordinal)
 	}
-	binary.LittleEndian.PutUint32(page, crc32.Checksum(page[4:], castagnoli))
+	binary.LittleEndian.PutUint32(page, crc32c.Sum(page[4:]))
 	return buf
 }
 
@@ -102,7 +100,7 @@ func (s *spill) read(r *run, pay func(int) error, take func(version) bool) error
 			return err
 		}
 		count := int(binary.LittleEndian.Uint32(s.page[4:]))
-		if crc32.Checksum(s.page[4:], castagnoli) != binary.LittleEndian.Uint32(s.page) || count > pageVersions {
+		if crc32c.Sum(s.page[4:]) != binary.LittleEndian.Uint32(s.page) || count > pageVersions {
 			return fmt.Errorf("%s at %d: %w", s.name, r.at, errSpilled)
 		}
 		for ; r.skip < count; r.skip++ {

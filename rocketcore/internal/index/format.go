@@ -4,7 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
+
+	"github.com/duolog/duolog/internal/crc32c"
 )
 
 // An index file is blocks of blockBytes. The last 4 bytes of a block are its CRC-32C, seeded with the file's identity and the
@@ -39,8 +40,6 @@ const (
 	sectionHidden    = 8 // Hidden, sorted by due time and position
 	sectionRefs      = 9 // Ref, sorted by position
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Name identifies an index file: level 0 is the sidecar of segment Number; level n > 0 is the merged file of the sixteen files of
 // level n-1 from Number*16 on; keysLevel is the file of keys of segment Number.
@@ -196,13 +195,13 @@ func seed(uid [16]byte, name Name) uint32 {
 	copy(b[:], uid[:])
 	binary.LittleEndian.PutUint64(b[16:], name.Number)
 	binary.LittleEndian.PutUint16(b[24:], uint16(name.Level))
-	return crc32.Checksum(b[:], castagnoli)
+	return crc32c.Sum(b[:])
 }
 
 func blockCRC(seed uint32, number uint64, payload []byte) uint32 {
 	var b [8]byte
 	binary.LittleEndian.PutUint64(b[:], number)
-	return crc32.Update(crc32.Update(seed, castagnoli, b[:]), castagnoli, payload)
+	return crc32c.Update(crc32c.Update(seed, b[:]), payload)
 }
 
 func putRun(b []byte, r *Run) {

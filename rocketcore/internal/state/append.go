@@ -2,8 +2,8 @@ package state
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
+	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -50,8 +50,6 @@ const (
 // hintKeyless spares a look into the batch. Who does not know a hint does without; none was given by earlier programs.
 const hintKeyless = 1 << 0
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // Kind is the command's number.
 func (*Append) Kind() uint8 { return KindAppend }
 
@@ -97,7 +95,7 @@ func (a *Append) Head() []byte {
 	b = binary.LittleEndian.AppendUint16(b, hints)
 	b = binary.LittleEndian.AppendUint32(b, uint32(a.Tag))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(a.Attributes)))
-	crc := crc32.Update(crc32.Checksum(b, castagnoli), castagnoli, a.Attributes)
+	crc := crc32c.Update(crc32c.Sum(b), a.Attributes)
 	b = binary.LittleEndian.AppendUint32(b, crc)
 	return append(b, a.Attributes...)
 }
@@ -142,7 +140,7 @@ func ReadAppend(b []byte) (a Append, err error) {
 	if err := a.decode(b, nil); err != nil {
 		return a, err
 	}
-	crc := crc32.Update(crc32.Checksum(b[:AppendHead-4], castagnoli), castagnoli, a.Attributes)
+	crc := crc32c.Update(crc32c.Sum(b[:AppendHead-4]), a.Attributes)
 	if crc != binary.LittleEndian.Uint32(b[AppendHead-4:]) {
 		return Append{}, ErrUndecodable
 	}

@@ -2,7 +2,8 @@ package state
 
 import (
 	"encoding/binary"
-	"hash/crc32"
+
+	"github.com/duolog/duolog/internal/crc32c"
 )
 
 // BeginTransaction is an append that may begin its producer's transaction in the queue: the coordinator has said that the transaction has
@@ -35,7 +36,7 @@ func (c *BeginTransaction) encode() (head, body []byte) {
 	}
 	b = le.AppendUint64(b, first)
 	b = le.AppendUint32(b, flags)
-	b = le.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = le.AppendUint32(b, crc32c.Sum(b))
 	return append(b, c.Append.Head()...), c.Append.Batch
 }
 
@@ -46,7 +47,7 @@ func (c *BeginTransaction) decode(head, body []byte) error {
 	r := read(head, nil)
 	first := r.U64()
 	flags, crc := r.U32(), r.U32()
-	if r.Failed || flags > flagStrict|flagTerm || flags == flagTerm || flags&flagTerm != 0 && first == 0 || crc != crc32.Checksum(head[:BeginHead-4], castagnoli) {
+	if r.Failed || flags > flagStrict|flagTerm || flags == flagTerm || flags&flagTerm != 0 && first == 0 || crc != crc32c.Sum(head[:BeginHead-4]) {
 		return ErrUndecodable
 	}
 	c.Verification = Verification{Asked: first, Strict: flags&flagStrict != 0}

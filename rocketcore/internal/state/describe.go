@@ -2,8 +2,8 @@ package state
 
 import (
 	"fmt"
-	"hash/crc32"
 
+	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -116,7 +116,7 @@ func describeAttributes(encoded []byte) (parts []Description) {
 	return parts
 }
 
-func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+func checksum(b []byte) uint32 { return crc32c.Sum(b) }
 
 // Damage says what is wrong with a stored batch that should be one of count records; "" if nothing is.
 func Damage(b message.Batch, count int) string {

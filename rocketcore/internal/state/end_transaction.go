@@ -2,8 +2,8 @@ package state
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
+	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -63,7 +63,7 @@ func (c *EndTransaction) encode() (head, body []byte) {
 	for i := range c.Queues {
 		b = le.AppendUint64(b, uint64(c.Queues[i].Begun))
 	}
-	b = le.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = le.AppendUint32(b, crc32c.Sum(b))
 	for i := range c.Queues {
 		b = append(append(b, c.Queues[i].Marker.Head()...), c.Queues[i].Marker.Batch...)
 	}
@@ -89,7 +89,7 @@ func (c *EndTransaction) decode(head, body []byte) error {
 	}
 	crc := r.U32()
 	if r.Failed || flags&^(flagCommit|flagBumped) != 0 || len(c.Queues) == 0 || uint64(len(r.Rest)) != uint64(size)*uint64(len(c.Queues)) ||
-		crc != crc32.Checksum(whole[:c.offset(0, 0)-4], castagnoli) {
+		crc != crc32c.Sum(whole[:c.offset(0, 0)-4]) {
 		return ErrUndecodable
 	}
 	for i := range c.Queues {

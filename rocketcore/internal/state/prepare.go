@@ -2,7 +2,8 @@ package state
 
 import (
 	"encoding/binary"
-	"hash/crc32"
+
+	"github.com/duolog/duolog/internal/crc32c"
 )
 
 // Prepare stores a transactional message: an append that nobody sees until its producer decides. Its answer is an *Appended.
@@ -41,7 +42,7 @@ func (c *Prepare) encode() (head, body []byte) {
 	b = le.AppendUint16(b, uint16(len(c.Group)))
 	b = le.AppendUint16(b, 0)
 	b = append(b, c.Group...)
-	b = le.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = le.AppendUint32(b, crc32c.Sum(b))
 	return append(b, c.Append.Head()...), c.Append.Batch
 }
 
@@ -54,7 +55,7 @@ func (c *Prepare) decode(head, body []byte) error {
 	length, zero := r.U16(), r.U16()
 	c.Group = string(r.Bytes(int(length)))
 	crc := r.U32()
-	if r.Failed || zero != 0 || length > MaxGroup || crc != crc32.Checksum(head[:prepareHead+int(length)], castagnoli) {
+	if r.Failed || zero != 0 || length > MaxGroup || crc != crc32c.Sum(head[:prepareHead+int(length)]) {
 		return ErrUndecodable
 	}
 	c.Offset = uint32(PrepareBytes(c.Group))

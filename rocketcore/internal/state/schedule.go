@@ -2,8 +2,8 @@ package state
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
+	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -48,7 +48,7 @@ func (c *Schedule) encode() (head, body []byte) {
 		head = le.AppendUint32(head, uint32(p.Append.Bytes()))
 		head = le.AppendUint32(head, p.Mark)
 	}
-	head = le.AppendUint32(head, crc32.Checksum(head, castagnoli))
+	head = le.AppendUint32(head, crc32c.Sum(head))
 	if len(c.Parts) == 1 {
 		a := &c.Parts[0].Append
 		return append(head, a.Head()...), a.Batch
@@ -74,7 +74,7 @@ func (c *Schedule) decode(head, body []byte) error {
 		offset += uint64(p.Size)
 	}
 	crc := r.U32()
-	if r.Failed || n == 0 || offset != uint64(len(head)+len(body)) || crc != crc32.Checksum(head[:ScheduleHead(n)-4], castagnoli) {
+	if r.Failed || n == 0 || offset != uint64(len(head)+len(body)) || crc != crc32c.Sum(head[:ScheduleHead(n)-4]) {
 		return ErrUndecodable
 	}
 	if len(r.Rest) == 0 {

@@ -1,0 +1,42 @@
+package crc32c
+
+import (
+	"hash/crc32"
+
+	"golang.org/x/sys/cpu"
+)
+
+// The standard library reads three places in turn, which a processor does not fetch ahead: a batch that has left the caches takes it three times
+// as long as folding, which reads from front to back.
+
+// foldBytes are what one step of fold takes.
+const foldBytes = 256
+
+var canFold = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPCLMULQDQ && cpu.X86.HasSSE42
+
+// foldBy moves the two halves of 16 bytes forward by foldBytes.
+var foldBy = [2]uint64{power(8*foldBytes + 32), power(8*foldBytes - 32)}
+
+// power is x^n modulo the polynomial, with its bits in the order in which a carry-less multiplication of reflected data needs them.
+func power(n int) uint64 {
+	p := uint32(1) << 31
+	for range n {
+		p = p>>1 ^ crc32.Castagnoli*(p&1)
+	}
+	return uint64(p) << 1
+}
+
+// fold returns the checksum register after b, whose length is a multiple of foldBytes and not 0.
+//
+//go:noescape
+func fold(register uint32, b []byte, by *[2]uint64) uint32
+
+// updateLarge adds as much of b to a checksum as it is fast for, and returns the rest.
+func updateLarge(c uint32, b []byte) (uint32, []byte) {
+	const most = 1 << 20 // at a time: the scheduler can't interrupt assembly
+	for canFold && len(b) >= 4*foldBytes {
+		n := min(len(b), most) &^ (foldBytes - 1)
+		c, b = ^fold(^c, b[:n], &foldBy), b[n:]
+	}
+	return c, b
+}
