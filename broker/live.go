@@ -141,7 +141,10 @@ func (s *settings) spread(o *holding) error {
 func (o *Options) limits() rocketcore.Limits {
 	l := rocketcore.Limits{
 		MaxDelay: o.MaxDelay, MaxPrepared: o.Transactions.Pending, MetadataBytes: o.MaxOffsetMetadata, RetentionInterval: o.RetentionInterval,
-		Log: raftlog.Live{Flush: raftlog.FlushSync, SegmentBytes: o.SegmentBytes, SnapshotBytesPerSecond: o.MoveBytesPerSecond, NoReadAhead: o.NoReadAhead},
+		Log: raftlog.Live{
+			Flush: raftlog.FlushSync, SegmentBytes: o.SegmentBytes, SnapshotBytesPerSecond: o.MoveBytesPerSecond,
+			NoReadAhead: o.NoReadAhead, NoDirect: o.NoDirectWrites,
+		},
 	}
 	if o.AsyncFlush {
 		l.Log.Flush = raftlog.FlushAsync

@@ -164,9 +164,10 @@ type Options struct {
 	RequestBytes        int           // of the largest request of a Kafka client. Default 100 MiB
 	FetchBytes          int           // of records in one answer to a Kafka consumer. Default 55 MiB, or what the memory allows
 
-	NoReadAhead   bool                         // the system reads only the requested bytes of segments
-	NoOrderRoutes bool                         // routes don't show ORDER_TOPIC_CONFIG
-	ColdReads     rocketcompat.ColdReadOptions // how fast RocketMQ's consumers may pull old messages
+	NoReadAhead    bool                         // the system reads only the requested bytes of segments
+	NoDirectWrites bool                         // all of the commitlog goes through the page cache
+	NoOrderRoutes  bool                         // routes don't show ORDER_TOPIC_CONFIG
+	ColdReads      rocketcompat.ColdReadOptions // how fast RocketMQ's consumers may pull old messages
 
 	// MemoryBytes is what the process may take. The bounds of what clients can make it hold follow from it, where it is
 	// small. Default 8 GiB.

@@ -378,6 +378,9 @@ var sections = []Section{
 		Doc:     "Let Linux read ahead in the segments of the commitlog. Switch it off if consumers read few, scattered old messages.",
 		Aliases: []Alias{{Name: "dataReadAheadEnable"}},
 	}, {
+		Name: "log.direct.write.enable", field: denial(func(o *Options) *bool { return &o.NoDirectWrites }),
+		Doc: "Write the commitlog past Linux's page cache, on ext4 and XFS, while it grows by more than 100 MB a second and no reader lags. Switch it off if such records are read soon after, in bulk.",
+	}, {
 		Name: "shards.per.node", Static: true, Least: 1, Most: 64, field: number[int](func(o *Options) *int { return &o.ShardsPerNode }),
 		Doc: "How many shards each node leads: commitlogs that are written in parallel. It must be the same on all nodes and can be raised with a restart; new topics use the new shards.",
 	}, {

@@ -15,17 +15,18 @@ type Live struct {
 	// SnapshotBytesPerSecond is that of the options; it holds for files that are being pulled, too.
 	SnapshotBytesPerSecond int64
 	NoReadAhead            bool // Options.NoReadAhead
+	NoDirect               bool // Options.NoDirect
 }
 
 // Live are those of the options that may change.
 func (o Options) Live() Live {
-	return Live{o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond, o.NoReadAhead}
+	return Live{o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond, o.NoReadAhead, o.NoDirect}
 }
 
 // With returns options in which they are others.
 func (o Options) With(l Live) Options {
 	o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond = l.Flush, l.SegmentBytes, l.SnapshotBytesPerSecond
-	o.NoReadAhead = l.NoReadAhead
+	o.NoReadAhead, o.NoDirect = l.NoReadAhead, l.NoDirect
 	return o
 }
 
@@ -42,6 +43,7 @@ func (l *Log) Configure(o Live) error {
 		return ErrClosed
 	}
 	l.noReadAhead.Store(o.NoReadAhead)
+	l.noDirect.Store(o.NoDirect)
 	l.pullRate.Store(o.SnapshotBytesPerSecond)
 	return errors.Join(l.resize(o.SegmentBytes), l.setFlush(o.Flush))
 }

@@ -47,6 +47,7 @@ type Log struct {
 
 	segmentBytes atomic.Int64 // Options.SegmentBytes, as it is now
 	noReadAhead  atomic.Bool  // Options.NoReadAhead, as it is now
+	noDirect     atomic.Bool  // Options.NoDirect, the same
 	pullRate     atomic.Int64 // Options.SnapshotBytesPerSecond, as it is now
 	configuring  turn         // one Configure at a time
 
@@ -114,9 +115,11 @@ func prepare(cfg Config) (*Log, error) {
 	}
 	l.segmentBytes.Store(l.opt.SegmentBytes)
 	l.noReadAhead.Store(l.opt.NoReadAhead)
+	l.noDirect.Store(l.opt.NoDirect)
 	l.pullRate.Store(l.opt.SnapshotBytesPerSecond)
 	l.inbox = newInbox(l.opt.OverlapBytes)
 	l.times = newTimes(cfg.Metrics)
+	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes that were written past the page cache.")
 	l.ctx, l.stop = context.WithCancelCause(context.Background())
 	if err := l.openFiles(); err != nil {
 		return nil, fmt.Errorf("log %s: %w", cfg.Dir, err)

@@ -29,7 +29,7 @@ type Options struct {
 	// SpareSegments is how many recycled files are kept. Default 2.
 	SpareSegments int
 	// TailBytes is the cache of the newest entries, for followers and for who reads what was just written; a replica from which no
-	// follower reads has half of it. Default 8 MiB.
+	// follower reads has half of it. Twice as much is held while the log is written past the page cache. Default 8 MiB.
 	TailBytes int64
 
 	// CommandBytes is the largest command (head and body). Default 32 MiB.
@@ -74,6 +74,8 @@ type Options struct {
 	SnapshotBytesPerSecond int64
 	// NoReadAhead tells the system to read only the requested bytes of segments.
 	NoReadAhead bool
+	// NoDirect writes everything through the page cache. Else a log that grows fast is written past it, while no reader lags.
+	NoDirect bool
 
 	// Now is the wall clock. Default time.Now.
 	Now func() time.Time

@@ -77,3 +77,23 @@ type File interface {
 type ReadAheader interface {
 	SetReadAhead(on bool) error
 }
+
+// DirectBlock is the unit of direct writes: offset, length and the address in memory are multiples of it.
+const DirectBlock = 4096
+
+// DirectFS is an FS that can write past the page cache.
+type DirectFS interface {
+	// OpenDirect opens an existing file for direct writes of whole blocks. Every open File of that name reads them, and its Sync makes them
+	// durable. Nobody else may write to the file while one is under way.
+	//
+	// errors.ErrUnsupported, from here or from a write, says that this file system or device can't do it.
+	OpenDirect(name string) (DirectFile, error)
+	// DirectMemory returns memory from which to write, and how to give it back.
+	DirectMemory(size int) (memory []byte, free func(), err error)
+}
+
+// DirectFile is what OpenDirect returns.
+type DirectFile interface {
+	io.WriterAt
+	io.Closer
+}

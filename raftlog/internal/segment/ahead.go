@@ -20,6 +20,7 @@ type ahead struct {
 	zeroed  int64     // the file is written, by entries or by zeros, up to here
 	busy    int64     // [zeroed, busy) is being zeroed; 0 = nothing is
 	filling bool      // until the target is reached
+	held    bool      // no zeros are written
 	perSync int64     // moving average of the bytes that a sync covers
 	free    sync.Cond // busy went back to 0
 }
@@ -42,6 +43,16 @@ func (a *ahead) start(s *segment, end int64) {
 	a.seg, a.zeroed, a.filling = s, end, false
 	if s.head.flags&flagWritten != 0 {
 		a.zeroed = s.size
+	}
+}
+
+// hold stops the zeros, or lets them go on. A direct write fails if the page cache changes beside it.
+func (a *ahead) hold(held bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.held = held
+	for held && a.busy != 0 {
+		a.free.Wait()
 	}
 }
 
@@ -71,7 +82,7 @@ func (a *ahead) due(end, distance int64) bool {
 
 // isDue needs mu.
 func (a *ahead) isDue(end, distance int64) bool {
-	return a.busy == 0 && a.perSync <= zerosWorth && (a.filling || a.zeroed-end <= distance/2) && a.zeroed < min(a.seg.size, end+distance)
+	return !a.held && a.busy == 0 && a.perSync <= zerosWorth && (a.filling || a.zeroed-end <= distance/2) && a.zeroed < min(a.seg.size, end+distance)
 }
 
 // next returns what is to be zeroed next so that distance bytes ahead of end are. It begins when less than half of them

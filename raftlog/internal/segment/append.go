@@ -115,8 +115,7 @@ func (l *Log) writeRound() error {
 	l.mu.RUnlock()
 	t := &l.tail
 	l.round.encode(f, t.seg.end, t.seg.link, t.seed)
-	l.worker.ahead.claim(l.round.end)
-	if _, err := t.file.WriteVAt(l.round.bufs, t.seg.end); err != nil {
+	if err := l.write(l.round.bufs, l.round.end); err != nil {
 		return l.fail(err)
 	}
 	return nil

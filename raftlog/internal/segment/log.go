@@ -25,6 +25,8 @@ type Log struct {
 	jobMu   fileLock
 	syncMu  fileLock
 	round   round // owned by the holder of writeMu
+	direct  direct
+	traffic traffic
 
 	mu sync.RWMutex
 	state
@@ -75,10 +77,14 @@ func Create(o Options, index, term uint64, hard HardState) (*Log, error) {
 }
 
 func newLog(o Options) *Log {
-	return &Log{
+	l := &Log{
 		o: o, files: handles{fs: o.FS, dir: o.Dir, noReadAhead: o.NoReadAhead}, cache: cache{maxBytes: o.TailBytes},
 		writeMu: newFileLock(), jobMu: newFileLock(), syncMu: newFileLock(),
 	}
+	if o.RingBytes > 0 {
+		l.direct.fs, _ = o.FS.(vfs.DirectFS)
+	}
+	return l
 }
 
 func newTail(s *segment, file vfs.File) tail {
@@ -196,7 +202,7 @@ func (l *Log) Abandon() {
 	l.shut()
 }
 
-// shut closes the files. Readers that have one keep it until they are done; later ones get ErrClosed or ErrCompacted.
+// shut closes the files. Readers that have one keep it until they are done; later ones get ErrClosed or ErrCompacted. It needs writeMu.
 func (l *Log) shut() {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
@@ -207,6 +213,7 @@ func (l *Log) shut() {
 	}
 	l.closed = true
 	l.mu.Unlock()
+	l.direct.stop()
 	l.letGo()
 }
 

@@ -31,13 +31,19 @@ type Options struct {
 	Foreground bool
 	// NoReadAhead is asked before each read whether the system shall read only the requested bytes; nil: it reads ahead.
 	NoReadAhead func() bool
+	// RingBytes of the newest log are in memory while it is written past the page cache; default 16 MiB, negative = it never is.
+	RingBytes int64
+	// NoDirect is asked before each write whether it has to go through the page cache; nil: traffic decides.
+	NoDirect func() bool
+	// DirectBytes counts what is written past the page cache; it may be nil.
+	DirectBytes interface{ Add(float64) }
 	// Accept looks at what Open has found before Open changes anything. Its error is Open's, and the next Open finds the
 	// same.
 	Accept func(Recovered) error
 	// Checking, if it is set, tells while Open runs how much of the log it has read.
 	Checking *Checking
 	Logger   *slog.Logger     // default slog.Default()
-	Now      func() time.Time // for creation times; default time.Now
+	Now      func() time.Time // for creation times and rates; default time.Now
 }
 
 const (
@@ -69,6 +75,7 @@ func (o Options) withDefaults() Options {
 	o.Spare = pick(o.Spare, 2)
 	o.TailBytes = pick(o.TailBytes, 32<<20)
 	o.ZeroAhead = pick(o.ZeroAhead, 4<<20)
+	o.RingBytes = pick(o.RingBytes, 16<<20)
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}

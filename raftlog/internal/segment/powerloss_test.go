@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/duolog/duolog/internal/must"
@@ -61,6 +62,7 @@ func steps(g *ledger, todo ...doing) error {
 		return err
 	}
 	defer l.Abandon()
+	rush(l)
 	for _, do := range todo {
 		if err := do(g, &l); err != nil {
 			return err
@@ -97,9 +99,24 @@ func compacting(keep uint64) doing {
 	return func(g *ledger, l **Log) error { return (*l).Compact(keep) }
 }
 
+// everyHistory has each history twice: through the page cache, and mostly past it.
+func everyHistory(yield func(string, func(*ledger) error) bool) {
+	for name, history := range histories {
+		if !yield(name, history) || !yield(name+directly, history) {
+			return
+		}
+	}
+}
+
+const directly = ", directly"
+
 // diskOptions adds zeros ahead of the tail, which are operations too, to some histories.
 func diskOptions(name string, fs vfs.FS) Options {
 	o := testOptions(fs)
+	name, direct := strings.CutSuffix(name, directly)
+	if direct {
+		o = withDirect(o)
+	}
 	if name == "roll" || name == "reopen" {
 		o.ZeroAhead = 3 << 10
 	}
@@ -109,7 +126,7 @@ func diskOptions(name string, fs vfs.FS) Options {
 // Every operation of every history meets a power loss, before, inside and after, in every mode of loss; and so does every
 // operation of the recovery that follows. What was synced is there, the rest is a prefix, and the log goes on.
 func TestPowerLossAtEveryOperation(t *testing.T) {
-	for name, history := range histories {
+	for name, history := range everyHistory {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			crashes := 0
@@ -132,7 +149,7 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 // The same with an error instead of a crash: the log stops for good, and what it promised before is there.
 func TestErrorAtEveryOperation(t *testing.T) {
 	boom := errors.New("input/output error")
-	for name, history := range histories {
+	for name, history := range everyHistory {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			for trial := range (vfs.Plan{

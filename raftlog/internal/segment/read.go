@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"math"
 	"sync"
 
 	"github.com/duolog/duolog/internal/crc32c"
@@ -101,18 +102,13 @@ func (t *table) spans(lo, hi uint64, budget int64, out []span) []span {
 // fetch reads the frames of entries from lo on with one read into buf, or a larger buffer that it returns, and calls fn
 // for each after verifying it.
 func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Entry, Place) error) ([]byte, error) {
-	file, err := l.files.acquire(s)
-	if err != nil {
-		return buf, err
-	}
-	defer l.files.release(s)
 	start := int64(spans[0].offset)
 	n := int(spans[len(spans)-1].end() - start)
 	if cap(buf) < n {
 		buf = make([]byte, n)
 	}
 	buf = buf[:n]
-	got, err := file.ReadAt(buf, start)
+	got, err := l.read(s, buf, start)
 	if err = ignoreEOF(err); err != nil {
 		return buf, err
 	}
@@ -280,12 +276,7 @@ func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 	if err != nil {
 		return err
 	}
-	file, err := l.files.acquire(s)
-	if err != nil {
-		return err
-	}
-	defer l.files.release(s)
-	n, err := file.ReadAt(buf, int64(p.Offset)+int64(off))
+	n, err := l.read(s, buf, int64(p.Offset)+int64(off))
 	if n == len(buf) {
 		return nil
 	}
@@ -293,4 +284,33 @@ func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 		err = s.corrupt(l.o.Dir, int64(p.Offset), 0, string(badEnd))
 	}
 	return err
+}
+
+// read is a ReadAt of a segment's file, unless the ring has the bytes.
+func (l *Log) read(s *segment, buf []byte, off int64) (int, error) {
+	if l.direct.read(s.head.sequence, off, buf) {
+		return len(buf), nil
+	}
+	if l.behind(s, off) > l.o.RingBytes {
+		l.traffic.lagging.Add(int64(len(buf)))
+	}
+	file, err := l.files.acquire(s)
+	if err != nil {
+		return 0, err
+	}
+	defer l.files.release(s)
+	return file.ReadAt(buf, off)
+}
+
+// behind is how far an offset of a segment lies from the log's end. Beyond the segment before the tail it is not counted.
+func (l *Log) behind(s *segment, off int64) int64 {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	switch tail := l.tail.seg; {
+	case s == tail:
+		return s.end - off
+	case tail != nil && s.head.sequence+1 == tail.head.sequence:
+		return s.end - off + tail.end
+	}
+	return math.MaxInt64
 }

@@ -1,8 +1,8 @@
 package segment
 
-// directBytes is from which size on a piece of payload is handed to the gathered write as it is. Smaller ones are copied
+// gatherBytes is from which size on a piece of payload is handed to the gathered write as it is. Smaller ones are copied
 // beside the headers, which costs less than a buffer of their own in the system call.
-const directBytes = 8 << 10
+const gatherBytes = 8 << 10
 
 // maxIdleRound bounds the buffer that is kept between rounds.
 const maxIdleRound = 4 << 20
@@ -73,7 +73,7 @@ func (r *round) prepare() {
 	for i := range r.entries {
 		need += frameBytes + frameAlign
 		for _, p := range r.entries[i].Payload {
-			if len(p) < directBytes {
+			if len(p) < gatherBytes {
 				need += len(p)
 			}
 		}
@@ -94,7 +94,7 @@ func (r *round) head(f *frame, seed uint32) {
 }
 
 func (r *round) piece(p []byte) {
-	if len(p) < directBytes {
+	if len(p) < gatherBytes {
 		r.buf = append(r.buf, p...)
 		return
 	}

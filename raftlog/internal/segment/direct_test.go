@@ -1,0 +1,245 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/vfs"
+)
+
+// directFS gives any file system direct writes, and refuses those that a real one would.
+type directFS struct {
+	vfs.FS
+	opening, writing error // what it answers with, if not nil
+	rings            int   // not given back
+}
+
+func (d *directFS) OpenDirect(name string) (vfs.DirectFile, error) {
+	if d.opening != nil {
+		return nil, d.opening
+	}
+	f, err := d.OpenReadWrite(name)
+	if err != nil {
+		return nil, err
+	}
+	return blockFile{f, d}, nil
+}
+
+func (d *directFS) DirectMemory(size int) ([]byte, func(), error) {
+	memory := bytes.Repeat([]byte{0xDB}, size)
+	d.rings++
+	return memory, func() { d.rings--; clear(memory) }, nil
+}
+
+type blockFile struct {
+	vfs.File
+	fs *directFS
+}
+
+func (b blockFile) WriteAt(p []byte, off int64) (int, error) {
+	if off%vfs.DirectBlock != 0 || len(p)%vfs.DirectBlock != 0 {
+		panic(fmt.Sprintf("a direct write of %d bytes at %d", len(p), off))
+	}
+	if b.fs.writing != nil {
+		return 0, b.fs.writing
+	}
+	return b.File.WriteAt(p, off)
+}
+
+// rush makes a log whose clock stands still believe that it grows fast.
+func rush(l *Log) { l.traffic.began, l.traffic.direct = l.o.Now(), true }
+
+// withDirect has three writes of four go past the page cache, once the log is rushed.
+func withDirect(o Options) Options {
+	writes := 0
+	o.FS, o.RingBytes, o.NoDirect = &directFS{FS: o.FS}, 2*vfs.DirectBlock, func() bool { writes++; return writes%4 == 0 }
+	return o
+}
+
+type sum struct{ atomic.Int64 }
+
+func (s *sum) Add(n float64) { s.Int64.Add(int64(n)) }
+
+// grow appends entries of any size, and tells who reads how far it is.
+func grow(t *testing.T, l *Log, seed uint64, count, largest int, all []Entry, written *atomic.Int64) {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	for next := 0; next < count; {
+		n := min(1+rng.IntN(3), count-next)
+		for i := next; i < next+n; i++ {
+			all[i] = entry(uint64(i)+2, 1, rng.IntN(1+largest>>rng.IntN(8)))
+		}
+		must.OK(t, l.Append(nil, all[next:next+n]))
+		if rng.IntN(16) == 0 {
+			must.OK(t, l.Sync())
+		}
+		next += n
+		written.Store(int64(next))
+	}
+}
+
+// Readers get the right bytes, from the ring or from the files, while the log changes between both ways of writing and from segment to segment.
+// On the machine's own disk that holds the kernel to its word, if it has direct writes; else the log does without them.
+func TestReadersBesideDirectWrites(t *testing.T) {
+	dir := filepath.ToSlash(t.TempDir())
+	must.OK(t, vfs.WriteFile(vfs.Disk{}, dir+"/probe", nil))
+	for name, c := range map[string]struct {
+		fs     vfs.FS
+		dir    string
+		direct bool
+	}{"memory": {&directFS{FS: vfs.NewMemory()}, "data/log", true}, "disk": {vfs.Disk{}, dir + "/log", hasDirect(dir + "/probe")}} {
+		t.Run(name, func(t *testing.T) {
+			o, direct, writes := testOptions(c.fs), new(sum), 0
+			o.Dir, o.SegmentBytes, o.RingBytes, o.ZeroAhead, o.Foreground, o.TailBytes = c.dir, 4<<20, 256<<10, 1<<20, false, -1
+			o.DirectBytes, o.NoDirect = direct, func() bool { writes++; return writes%40 < 5 }
+			l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
+			must.OK(t, err)
+			rush(l)
+			all := make([]Entry, 600)
+			var written atomic.Int64
+			var readers sync.WaitGroup
+			for _, lag := range []int64{1, 30} {
+				readers.Go(func() {
+					for n := written.Load(); n < int64(len(all)) && !t.Failed(); n = written.Load() {
+						if i := n - 1 - rand.N(lag); i >= 0 {
+							if got, err := l.ReadEntry(all[i].Index); err != nil || !same(got, all[i]) {
+								t.Errorf("entry %d of %d: %v", i, n, err)
+							}
+						}
+					}
+				})
+			}
+			grow(t, l, 1, len(all), 400<<10, all, &written)
+			readers.Wait()
+			l.Abandon()
+			if got := direct.Load(); got > 0 != c.direct {
+				t.Errorf("%d bytes went past the page cache, want some: %v", got, c.direct)
+			}
+			l, _, err = Open(o, Floor{Index: 1, Term: 1})
+			must.OK(t, err)
+			mustHold(t, l, all)
+			must.OK(t, l.Close())
+		})
+	}
+}
+
+func hasDirect(file string) bool {
+	fs, ok := vfs.FS(vfs.Disk{}).(vfs.DirectFS)
+	if !ok {
+		return false
+	}
+	f, err := fs.OpenDirect(file)
+	return err == nil && f.Close() == nil
+}
+
+// The newest entries are read from the ring, also across a roll; older ones count as lagging.
+func TestTheRingServesWhoKeepsUp(t *testing.T) {
+	fs := &directFS{FS: vfs.NewMemory()}
+	o := testOptions(fs)
+	o.SegmentBytes, o.RingBytes = 256<<10, 64<<10
+	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
+	must.OK(t, err)
+	rush(l)
+	inRing := func(i uint64) bool {
+		p, err := l.Locate(i)
+		must.OK(t, err)
+		return l.direct.read(p.Segment, int64(p.Offset), make([]byte, p.Length))
+	}
+	for i := uint64(2); i < 100; i++ {
+		must.OK(t, l.Append(nil, entries(i, i, 1, 10_000)))
+		behind := make([]byte, blockEnd(l.tail.seg.end)-l.tail.seg.end)
+		if _, err := l.tail.file.ReadAt(behind, l.tail.seg.end); err != nil || len(bytes.Trim(behind, "\x00")) > 0 {
+			t.Fatalf("behind entry %d lies what the ring had before, which recovery might take for frames: %v", i, err)
+		}
+		if i > 12 && (!inRing(i) || !inRing(i-4) || inRing(i-7)) {
+			t.Fatalf("after entry %d the ring has it: %v, the fourth before: %v, the seventh: %v", i, inRing(i), inRing(i-4), inRing(i-7))
+		}
+	}
+	for i, want := range map[uint64]bool{99: false, 95: false, 90: true, 2: true} {
+		_, err := l.ReadEntry(i)
+		must.OK(t, err)
+		if got := l.traffic.lagging.Swap(0) > 0; got != want {
+			t.Errorf("the reader of entry %d lags: %v, want %v", i, got, want)
+		}
+	}
+	must.OK(t, l.Close())
+	if fs.rings != 0 {
+		t.Error("a closed log keeps its ring")
+	}
+}
+
+// What can't be written past the page cache goes through it. A write that fails for another reason fails the log, as any does.
+func TestWithoutDirectWrites(t *testing.T) {
+	broken := errors.New("input/output error")
+	for _, c := range []struct {
+		fs   directFS
+		want error
+	}{
+		{directFS{opening: errors.ErrUnsupported}, nil},
+		{directFS{opening: errors.New("too many open files")}, nil},
+		{directFS{writing: errors.ErrUnsupported}, nil},
+		{directFS{writing: broken}, broken},
+	} {
+		c.fs.FS = vfs.NewMemory()
+		o := testOptions(&c.fs)
+		o.RingBytes = 64 << 10
+		l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
+		must.OK(t, err)
+		rush(l)
+		want := entries(2, 9, 1, 1500)
+		if err := l.Append(nil, want); !errors.Is(err, c.want) || !errors.Is(l.Failed(), c.want) {
+			t.Errorf("%+v: %v, want %v", c.fs, err, c.want)
+		} else if err == nil {
+			mustHold(t, l, want)
+		}
+		if l.Abandon(); c.fs.rings != 0 {
+			t.Errorf("%+v: the ring is kept", c.fs)
+		}
+	}
+}
+
+func TestTrafficDecides(t *testing.T) {
+	const mb = 1_000_000
+	type phase struct {
+		lasts, every   time.Duration
+		bytes, lagging int64 // with each write
+	}
+	fast := phase{time.Second, time.Millisecond, mb, 0}
+	for name, c := range map[string]struct {
+		phases []phase
+		direct bool
+	}{
+		"fast":                    {[]phase{fast}, true},
+		"a burst":                 {[]phase{{50 * time.Millisecond, time.Millisecond, mb, 0}}, false},
+		"slow":                    {[]phase{{time.Second, 20 * time.Millisecond, mb, 0}}, false},
+		"fast by small writes":    {[]phase{{time.Second, 100 * time.Microsecond, 50_000, 0}}, false},
+		"the disk slows it down":  {[]phase{fast, {time.Second, 20 * time.Millisecond, mb, 0}}, false},
+		"after a rest":            {[]phase{fast, {time.Minute, time.Minute, mb, 0}}, false},
+		"a reader lags":           {[]phase{fast, {time.Second, time.Millisecond, mb, mb}}, false},
+		"a few old records":       {[]phase{fast, {time.Second, time.Millisecond, mb, mb / 100}}, true},
+		"a reader has just gone":  {[]phase{{time.Second, time.Millisecond, mb, mb}, fast}, false},
+		"a reader went long ago":  {[]phase{{time.Second, time.Millisecond, mb, mb}, fast, fast, fast}, true},
+		"the clock is set back":   {[]phase{{time.Second, time.Millisecond, mb, mb}, {-time.Hour, -time.Hour, mb, 0}, fast}, true},
+		"it was read, and rested": {[]phase{{time.Minute, time.Minute, mb, 1000 * mb}, fast}, true},
+	} {
+		var watch traffic
+		now, direct := time.Unix(1_000_000, 0), false
+		for _, p := range c.phases {
+			for range p.lasts / p.every {
+				now = now.Add(p.every)
+				watch.lagging.Add(p.lagging)
+				direct = watch.write(now, p.bytes)
+			}
+		}
+		if direct != c.direct {
+			t.Errorf("%s: direct is %v", name, direct)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package segment
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// trafficWindow is how long the log is watched for one decision.
+	trafficWindow = 100 * time.Millisecond
+	// directRate is from how many bytes a second on direct writes pay. Below it the page cache costs little. A disk that is slower brings
+	// the log below it, and so back to the page cache.
+	directRate = 100e6
+	// directWrite is how large writes have to be on average: each direct one waits for the device.
+	directWrite = 128 << 10
+	// Readers lag when they take more than one part in laggingShare of what is written from further back than the ring reaches. The page cache
+	// then gets everything until they have not done so for laggingPause.
+	laggingShare = 8
+	laggingPause = 2 * time.Second
+)
+
+// traffic decides whether the log is written past the page cache: while it grows fast, by large writes, and no reader would miss the cache.
+type traffic struct {
+	lagging atomic.Int64 // bytes that were read in this window from further back than the ring reaches
+
+	// Owned by the holder of Log.writeMu.
+	began         time.Time // this window
+	bytes, writes int64
+	paused        time.Time // until
+	direct        bool
+}
+
+// write counts a write, and says whether it shall be a direct one.
+func (t *traffic) write(now time.Time, bytes int64) bool {
+	if took := now.Sub(t.began); took >= trafficWindow || took < 0 {
+		fast := took > 0 && float64(t.bytes) >= directRate*took.Seconds()
+		if lagging := t.lagging.Swap(0); fast && lagging > t.bytes/laggingShare {
+			t.paused = now.Add(laggingPause)
+		}
+		paused := now.Before(t.paused) && t.paused.Sub(now) <= laggingPause // else the clock was set back
+		t.direct = fast && !paused && t.bytes >= t.writes*directWrite
+		t.began, t.bytes, t.writes = now, 0, 0
+	}
+	t.bytes += bytes
+	t.writes++
+	return t.direct
+}
