@@ -27,6 +27,7 @@ func (m allowance) wire(o *wire.Options, maxMessageBytes int) {
 		o.MaxFrameBytes = wire.DefaultOptions().MaxFrameBytes
 	}
 	o.MaxFrameBytes = int(min(int64(o.MaxFrameBytes), o.MaxInFlightBytes))
+	o.PacedBytes = m.proposals(runtime.GOMAXPROCS(0)) * 3 / 2 // what a log takes, and what is read meanwhile
 	o.MaxQueuedBytes = m.share(64, largest, 64<<20)
 }
 

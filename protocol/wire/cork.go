@@ -11,14 +11,41 @@ import (
 // corkBytes of TLS records share a system call. They still fit the processor's cache.
 const corkBytes = 256 << 10
 
-var corkBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, corkBytes) }}
+var (
+	corkBuffers  = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, corkBytes) }}
+	aheadBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, corkBytes) }}
+)
 
-// corked is the socket below TLS, which would write each record of 16 KiB by itself.
+// corked is the socket below TLS, which would read and write each record of 16 KiB by itself.
 type corked struct {
 	net.Conn
 
+	// Owned by the reading goroutine.
+	expected int           // bytes that the frame still lacks
+	ahead    *bufio.Reader // nil while it would hold nothing, so that an idle connection has none
+
 	mu     sync.Mutex    // the reading goroutine writes, too: alerts and key updates
 	buffer *bufio.Writer // guarded by mu; nil outside of writeThrough, so that an idle connection has none
+}
+
+// expect says how many bytes of a frame are still to come.
+func (c *corked) expect(bytes int) { c.expected = bytes }
+
+func (c *corked) Read(p []byte) (int, error) {
+	if c.ahead == nil {
+		if c.expected < chunkBytes {
+			return c.Conn.Read(p)
+		}
+		c.ahead = aheadBuffers.Get().(*bufio.Reader)
+		c.ahead.Reset(c.Conn)
+	}
+	n, err := c.ahead.Read(p)
+	if c.ahead.Buffered() == 0 {
+		c.ahead.Reset(nil)
+		aheadBuffers.Put(c.ahead)
+		c.ahead = nil
+	}
+	return n, err
 }
 
 func (c *corked) Write(p []byte) (int, error) {

@@ -61,6 +61,7 @@ func (c *Conn) Unreserve(f Frame, bytes int64) {
 type heldBytes struct {
 	budget   *Budget
 	grant    grantOf
+	paced    func() // tells the pacer that the frame is served; may be nil
 	released atomic.Bool
 	memory   memory.Block
 }
@@ -68,6 +69,9 @@ type heldBytes struct {
 func (h *heldBytes) release() {
 	if h.released.CompareAndSwap(false, true) {
 		h.budget.release(h.grant)
+		if h.paced != nil {
+			h.paced()
+		}
 	}
 }
 
@@ -170,6 +174,7 @@ func (c *Conn) readBody(size int, held *heldBytes) ([]byte, error) {
 	if err := c.fillBody(body, 0); err != nil {
 		return nil, err
 	}
+	held.paced = c.listener.pacer.admit(c.ctx, size)
 	for have < size {
 		next := grown(have, size)
 		if err := c.acquire(&held.grant, next-have); err != nil {
@@ -198,7 +203,7 @@ func grown(have, size int) int {
 func (c *Conn) fillBody(body []byte, from int) error {
 	from += c.in.take(body[from:])
 	for from < len(body) {
-		n, err := c.readInto(body[from:min(len(body), from+chunkBytes)])
+		n, err := c.readInto(body[from:])
 		if from += n; err != nil && from < len(body) {
 			return c.midFrame(err)
 		}
@@ -206,7 +211,7 @@ func (c *Conn) fillBody(body []byte, from int) error {
 	return nil
 }
 
-// readInto reads into part of a frame, all of it if it is large. The read-ahead is empty.
+// readInto reads into the rest of a frame: chunkBytes at least, if that is so large, and all that has come. The read-ahead is empty.
 func (c *Conn) readInto(part []byte) (int, error) {
 	if len(part) < directFrom { // what follows the frame may have come with its end
 		err := c.readMore(c.listener.opts.FrameTimeout)
@@ -215,7 +220,11 @@ func (c *Conn) readInto(part []byte) (int, error) {
 	if err := c.setReadDeadline(c.listener.opts.FrameTimeout); err != nil {
 		return 0, err
 	}
-	return io.ReadFull(c.stream, part)
+	if c.cork != nil {
+		c.cork.expect(len(part))
+		defer c.cork.expect(0)
+	}
+	return io.ReadAtLeast(c.stream, part, min(len(part), chunkBytes))
 }
 
 // midFrame names an error that came in the middle of a frame.

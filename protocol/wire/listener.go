@@ -26,6 +26,7 @@ type Listener struct {
 	count  counters
 	socket net.Listener
 	budget *Budget
+	pacer  *pacer
 	log    *slog.Logger
 	ctx    context.Context // ends when everything is cut
 	cancel context.CancelFunc
@@ -69,7 +70,7 @@ func NewListener(socket net.Listener, o Options) (*Listener, error) {
 	o = o.withDefaults()
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Listener{
-		opts: o, count: newCounters(o.Metrics, o.Name), socket: socket, budget: NewBudget(o.MaxInFlightBytes),
+		opts: o, count: newCounters(o.Metrics, o.Name), socket: socket, budget: NewBudget(o.MaxInFlightBytes), pacer: newPacer(o.PacedBytes),
 		log: o.Logger.With("listener", o.Name), ctx: ctx, cancel: cancel,
 		draining: make(chan struct{}), conns: map[*Conn]struct{}{}, perIP: map[netip.Addr]int{},
 	}, nil

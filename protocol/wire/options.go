@@ -42,6 +42,7 @@ type Options struct {
 
 	MaxFrameBytes    int   // a frame that claims more closes the connection
 	MaxInFlightBytes int64 // bytes of frames read and not yet released, over all connections of the listener
+	PacedBytes       int64 // of large frames are worked on at a time, while further ones wait for a moment; 0: none waits
 
 	MaxQueuedReplies int   // replies queued on one connection, including those that still wait for their result
 	MaxQueuedBytes   int64 // bytes of queued replies on one connection

@@ -1,0 +1,78 @@
+package wire
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestPacer(t *testing.T) {
+	const limit, large = 4 * pacedFrom, 2 * pacedFrom
+	for name, c := range map[string]struct {
+		before int           // large frames that came first
+		served time.Duration // each takes so long; 0: for ever
+		size   int
+		waits  time.Duration
+	}{
+		"room":                  {1, 0, large, 0},
+		"a small frame":         {2, 0, pacedFrom - 1, 0},
+		"larger than the limit": {1, 0, 100 * limit, 0},
+		"a busy node":           {4, 5 * time.Millisecond, large, 10 * time.Millisecond},
+		"stalled clients":       {2, 0, large, paceHold},
+		"a crowd of them":       {1000, 0, large, pacePatience},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPacer(limit)
+				for range c.before {
+					go func() {
+						if done := p.admit(t.Context(), large); c.served > 0 {
+							time.AfterFunc(c.served, done)
+						}
+					}()
+					synctest.Wait()
+				}
+				began := time.Now()
+				p.admit(t.Context(), c.size)
+				if got := time.Since(began); got != c.waits {
+					t.Errorf("waited %v, want %v", got, c.waits)
+				}
+			})
+		})
+	}
+}
+
+// A frame holds its place from when it is read until it is released, also if its client goes away halfway.
+func TestFramesGiveTheirPlaceBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, err := NewListener(nil, Options{PacedBytes: 2 * pacedFrom})
+		if err != nil {
+			t.Fatal(err)
+		}
+		taken := func() bool {
+			if !l.pacer.bytes.TryAcquire(l.pacer.limit) {
+				return true
+			}
+			l.pacer.bytes.Release(l.pacer.limit)
+			return false
+		}
+		client, server := net.Pipe()
+		c := newConn(l, server)
+		go func() {
+			whole := frame(make([]byte, pacedFrom))
+			_, _ = client.Write(append(whole, whole[:pacedFrom/2]...)) // ReadFrame tells what has come
+			_ = client.Close()
+		}()
+		f, err := c.ReadFrame()
+		if err != nil || !taken() {
+			t.Fatalf("a frame that is being served has no place: %v", err)
+		}
+		if f.Release(); taken() {
+			t.Error("a released frame keeps its place")
+		}
+		if _, err := c.ReadFrame(); err == nil || taken() {
+			t.Errorf("half a frame keeps its place: %v", err)
+		}
+	})
+}
