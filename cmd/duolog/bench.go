@@ -64,6 +64,11 @@ func (b *benching) writes(cmd *cobra.Command, rate float64) {
 	f.Float64Var(&b.Rate, "rate", rate, "records a second; a record's time then counts from when it was due; 0: as fast as they are taken")
 }
 
+// raw lets a verb leave the client library's work out.
+func (b *benching) raw(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&b.Raw, "raw", false, "handle whole batches and no single record, so that the client leaves the processors to a broker on the same machine; by Kafka's protocol")
+}
+
 // byGRPC lets a verb use RocketMQ 5's gRPC protocol.
 func (b *benching) byGRPC(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&b.GRPC, "grpc", "", "with -p rocketmq: address of the gRPC listener, or of RocketMQ's proxy, that carries the messages")
@@ -76,16 +81,19 @@ func benchProduce() *cobra.Command {
 		Example: "  duolog bench produce --clients 16 --size 100\n  duolog bench produce -p rocketmq --bootstrap 10.0.0.7:9876 --in-flight 1",
 	}, workload.Produce)
 	b.writes(cmd, 0)
+	b.raw(cmd)
 	b.byGRPC(cmd)
 	return cmd
 }
 
 func benchConsume() *cobra.Command {
 	b := &benching{}
-	return b.verb(&cobra.Command{
+	cmd := b.verb(&cobra.Command{
 		Use: "consume", Short: "Read everything that a topic has, as fast as the broker gives it",
 		Example: "  duolog bench produce && duolog bench consume",
 	}, workload.Consume)
+	b.raw(cmd)
+	return cmd
 }
 
 func benchLease() *cobra.Command {
@@ -151,6 +159,7 @@ func (b *benching) run(make func(context.Context, workload.Options, *workload.Pr
 			return err
 		}
 		b.Address = b.speaking(cmd.Context(), b.Protocol, reachable(cmd.Context(), b.Address))
+		generatorPace.keep()
 		p, done := workload.NewProgress(), func() {}
 		if !b.quiet {
 			done = watch(cmd.ErrOrStderr(), p)
@@ -190,6 +199,9 @@ func (b *benching) check() error {
 	if b.GRPC != "" && b.Protocol != workload.RocketMQ {
 		return fmt.Errorf("%w: --grpc is a protocol of RocketMQ: add -p rocketmq", errUsage)
 	}
+	if b.Raw && (b.Protocol != workload.Kafka || b.Rate != 0 || b.Records != 0 || b.InFlight != 0) {
+		return fmt.Errorf("%w: --raw sends batches of Kafka's protocol as fast as they are taken: it goes with none of -p rocketmq, --rate, --records and --in-flight", errUsage)
+	}
 	if b.Address == "" {
 		b.Address = defaults[b.Protocol]
 	}
@@ -199,6 +211,7 @@ func (b *benching) check() error {
 	}{
 		{"topics", b.Topics, 10_000}, {"partitions", b.Queues, 100_000}, {"clients", max(b.Clients, 1), 10_000},
 		{"size", max(b.Size, 1), 32 << 20}, {"in-flight", b.InFlight + 1, 1 << 20},
+		{"batch", cmp.Or(b.Batch, 1), 1 << 30}, {"request", cmp.Or(b.Request, 1), 1 << 30},
 	} {
 		if n.value < 1 || n.value > n.most {
 			return fmt.Errorf("%w: --%s is %d, allowed is 1 to %d", errUsage, n.flag, n.value, n.most)

@@ -63,6 +63,32 @@ func TestBench(t *testing.T) {
 	}
 }
 
+// TestBenchRaw: whole batches are records like any others, over few partitions and over many, and a raw consumer counts what a client library does.
+func TestBenchRaw(t *testing.T) {
+	b := duolog.Start(t)
+	bench := func(line string) (r workload.Result) {
+		t.Helper()
+		var stdout, stderr bytes.Buffer
+		if code := run(t.Context(), strings.Fields("bench "+line+" --quiet -o json --bootstrap "+b.Kafka()), &stdout, &stderr); code != 0 {
+			t.Fatalf("%s: code %d: %s", line, code, &stderr)
+		}
+		if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
+			t.Fatalf("%s: %v: %s", line, err, &stdout)
+		}
+		return r
+	}
+	for _, topics := range []string{" --topic few", " --topic many --topics 2 --partitions 70"} {
+		written := bench("produce --raw --time 200ms --clients 2 --size 100 --batch 500 --request 2000" + topics)
+		read, raw := bench("consume"+topics), bench("consume --raw"+topics)
+		if written.Records == 0 || read.Records < written.Records || read.Records > written.Records+written.Unanswered || read.Bytes != 100*read.Records {
+			t.Errorf("%s: wrote %+v, read %+v", topics, written, read)
+		}
+		if raw.Records != read.Records || raw.Bytes <= read.Bytes {
+			t.Errorf("%s: read %+v, and raw %+v", topics, read, raw)
+		}
+	}
+}
+
 // TestBenchLease: each kind of group acknowledges all that gRPC's producer wrote.
 func TestBenchLease(t *testing.T) {
 	b := duolog.Start(t)
@@ -117,6 +143,9 @@ func TestBenchComplains(t *testing.T) {
 	b := duolog.Start(t)
 	for _, c := range []struct{ args, want string }{
 		{"produce -p amqp", `--protocol is "amqp"`},
+		{"produce --raw --rate 10", "--raw sends batches"},
+		{"produce --batch -1", "--batch is -1"},
+		{"consume --raw --topic nothing --bootstrap " + b.Kafka(), "nothing"},
 		{"produce --partitions 0", "--partitions is 0, allowed is 1 to 100000"},
 		{"consume --topic nothing --bootstrap " + b.Kafka(), "nothing"},
 		{"transactions -p rocketmq --bootstrap " + b.NameServer(), "Kafka's, and the protocol is rocketmq"},

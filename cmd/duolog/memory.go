@@ -3,7 +3,6 @@ package main
 import (
 	"log/slog"
 	"math"
-	"os"
 	"path"
 	"runtime/debug"
 	"strconv"
@@ -15,9 +14,7 @@ import (
 // limitMemory makes the collector respect what the machine or the control group grants, unless the environment says
 // otherwise by GOMEMLIMIT or GOGC, and returns how much the process may take.
 func limitMemory(log *slog.Logger) int64 {
-	if os.Getenv("GOGC") == "" {
-		paceCollector()
-	}
+	nodePace.keep()
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
 		return limit // GOMEMLIMIT
 	}

@@ -20,19 +20,31 @@ func Consume(ctx context.Context, o Options, p *Progress) (Result, error) {
 		return Result{}, err
 	}
 	defer b.close()
+	var took time.Duration
+	var bytes int64
+	if kafka, ok := b.(*kafkaBroker); ok && o.Raw {
+		took, bytes, err = kafka.readRaw(ctx, p)
+	} else {
+		took, bytes, err = o.read(ctx, b, p)
+	}
+	if err == nil && p.Records.Load() == 0 {
+		err = fmt.Errorf("topic %s is empty", o.Topic)
+	}
+	r := o.result("consume", p, took, false)
+	r.Bytes = bytes
+	return r, err
+}
+
+// read takes record after record, and counts the bytes of their values.
+func (o *Options) read(ctx context.Context, b broker, p *Progress) (time.Duration, int64, error) {
 	var began time.Time
 	var records int64
 	var bytes atomic.Int64
-	err = b.follow(ctx, o.topics(), true, func(there int64) { began, records = time.Now(), there }, func(value []byte) bool {
+	err := b.follow(ctx, o.topics(), true, func(there int64) { began, records = time.Now(), there }, func(value []byte) bool {
 		bytes.Add(int64(len(value)))
 		return p.Records.Add(1) < records
 	})
-	if err == nil && records == 0 {
-		err = fmt.Errorf("topic %s is empty", o.Topic)
-	}
-	r := o.result("consume", p, time.Since(began), false)
-	r.Bytes = bytes.Load()
-	return r, err
+	return time.Since(began), bytes.Load(), err
 }
 
 // EndToEnd writes at Options.Rate and reads what it writes: the latency is from when a record was due to be written until a

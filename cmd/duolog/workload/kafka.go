@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -109,12 +110,31 @@ func (b *kafkaBroker) producer(ctx context.Context, _ []string, _ *Progress) (pr
 
 type kafkaProducer struct{ client *kgo.Client }
 
-func (p kafkaProducer) send(ctx context.Context, topic string, value []byte, due time.Time, done func(error)) {
-	r := &kgo.Record{Topic: topic, Value: value}
-	if !due.IsZero() {
-		r.Headers = []kgo.RecordHeader{{Key: "TIMER_DELIVER_MS", Value: strconv.AppendInt(nil, due.UnixMilli(), 10)}}
+// A kafkaRecord is used again once it is answered. Else the generator would spend more on collecting garbage than a broker on the record.
+type kafkaRecord struct {
+	kgo.Record
+	sent    record
+	promise func(*kgo.Record, error)
+}
+
+var kafkaRecords sync.Pool
+
+func (r *kafkaRecord) answered(_ *kgo.Record, err error) {
+	r.sent.done(r.sent.at, err)
+	kafkaRecords.Put(r)
+}
+
+func (p kafkaProducer) send(ctx context.Context, sent record) {
+	r, ok := kafkaRecords.Get().(*kafkaRecord)
+	if !ok {
+		r = new(kafkaRecord)
+		r.promise = r.answered
 	}
-	p.client.Produce(ctx, r, func(_ *kgo.Record, err error) { done(err) })
+	r.Record, r.sent = kgo.Record{Topic: sent.topic, Value: sent.value, Timestamp: sent.at}, sent
+	if !sent.due.IsZero() {
+		r.Headers = []kgo.RecordHeader{{Key: "TIMER_DELIVER_MS", Value: strconv.AppendInt(nil, sent.due.UnixMilli(), 10)}}
+	}
+	p.client.Produce(ctx, &r.Record, r.promise)
 }
 
 func (p kafkaProducer) flush(ctx context.Context) error { return p.client.Flush(ctx) }

@@ -38,6 +38,8 @@ type Options struct {
 	Records  int64         // most records that are written; 0: as many as fit into the time
 	Delay    time.Duration // of delayed messages
 	Each     int           // records of a transaction
+	// Raw has Produce and Consume handle whole batches and no single record, by Kafka's protocol. Rate, Records and InFlight don't apply.
+	Raw bool
 	// OldTransactions has clients announce partitions to a transaction, as they did before Kafka 4.0.
 	OldTransactions bool
 	Security        *admin.Security // how to connect
@@ -92,9 +94,18 @@ type broker interface {
 	close()
 }
 
-// A producer's send waits while too many records are under way; done is called once, from any goroutine.
+// A record is one that is to be sent.
+type record struct {
+	topic string
+	value []byte
+	at    time.Time // when it was to be sent
+	due   time.Time // when it is to be delivered; zero: at once
+	done  func(at time.Time, err error)
+}
+
+// A producer's send waits while too many records are under way. A record's done is called once, from any goroutine.
 type producer interface {
-	send(ctx context.Context, topic string, value []byte, due time.Time, done func(error))
+	send(ctx context.Context, r record)
 	flush(ctx context.Context) error
 	close()
 }

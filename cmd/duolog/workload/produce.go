@@ -50,7 +50,12 @@ func Produce(ctx context.Context, o Options, p *Progress) (Result, error) {
 	if err := o.createAll(ctx, b); err != nil {
 		return Result{}, err
 	}
-	took, err := o.write(ctx, b, 0, p)
+	var took time.Duration
+	if kafka, ok := b.(*kafkaBroker); ok && o.Raw {
+		took, err = kafka.writeRaw(ctx, p)
+	} else {
+		took, err = o.write(ctx, b, 0, p)
+	}
 	r := o.result("produce", p, took, true)
 	r.Unanswered = p.sent.Load() - r.Records
 	return r, err
@@ -111,19 +116,21 @@ type writer struct {
 
 // write sends record after record until the time is over, or all are sent. At a fixed rate the clients take turns.
 func (w *writer) write(ctx context.Context, began time.Time, number, of int) {
-	end := began.Add(w.options.Time)
+	done := w.answered
 	for i := number; ctx.Err() == nil; i += of {
 		if w.options.Records > 0 && int64(i) >= w.options.Records {
 			return
 		}
-		at := time.Now()
+		now := time.Since(began) // reads one clock, where time.Now reads two
+		turn := now
 		if w.options.Rate > 0 {
-			at = began.Add(time.Duration(float64(i) / w.options.Rate * float64(time.Second)))
+			turn = time.Duration(float64(i) / w.options.Rate * float64(time.Second))
 		}
-		if !at.Before(end) {
+		if turn >= w.options.Time {
 			return
 		}
-		time.Sleep(time.Until(at))
+		time.Sleep(turn - now)
+		at := began.Add(turn)
 		value, due := w.fill, time.Time{}
 		if w.options.Delay > 0 {
 			due = time.Now().Add(w.options.Delay).Truncate(time.Millisecond)
@@ -132,15 +139,18 @@ func (w *writer) write(ctx context.Context, began time.Time, number, of int) {
 			value = stamped(w.fill, w.run, at)
 		}
 		w.progress.sent.Add(1)
-		w.producer.send(ctx, w.topics[i/of%len(w.topics)], value, due, func(err error) {
-			if err != nil {
-				w.note(err)
-				return
-			}
-			w.progress.Records.Add(1)
-			if w.run == 0 { // else it is the reader who measures
-				w.progress.Times.Add(time.Since(at))
-			}
-		})
+		w.producer.send(ctx, record{w.topics[i/of%len(w.topics)], value, at, due, done})
+	}
+}
+
+// answered counts a record that was to be sent at some time.
+func (w *writer) answered(at time.Time, err error) {
+	if err != nil {
+		w.note(err)
+		return
+	}
+	w.progress.Records.Add(1)
+	if w.run == 0 { // else it is the reader who measures
+		w.progress.Times.Add(time.Since(at))
 	}
 }

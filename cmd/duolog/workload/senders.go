@@ -18,11 +18,8 @@ type senders struct {
 }
 
 type sending struct {
-	ctx   context.Context
-	topic string
-	value []byte
-	due   time.Time
-	done  func(error)
+	ctx context.Context
+	record
 }
 
 func newSenders(count int, connection io.Closer, progress *Progress, request func(sending) (busy bool, err error)) *senders {
@@ -35,7 +32,7 @@ func newSenders(count int, connection io.Closer, progress *Progress, request fun
 
 func (p *senders) run() {
 	for s := range p.work {
-		s.done(p.sendOne(s))
+		s.done(s.at, p.sendOne(s))
 		p.unsent.Done()
 	}
 }
@@ -61,9 +58,9 @@ func (p *senders) sendOne(s sending) error {
 	}
 }
 
-func (p *senders) send(ctx context.Context, topic string, value []byte, due time.Time, done func(error)) {
+func (p *senders) send(ctx context.Context, r record) {
 	p.unsent.Add(1)
-	p.work <- sending{ctx, topic, value, due, done}
+	p.work <- sending{ctx, r}
 }
 
 func (p *senders) flush(ctx context.Context) error {

@@ -68,13 +68,13 @@ type slowProducer struct {
 	waiting sync.WaitGroup
 }
 
-func (p *slowProducer) send(ctx context.Context, _ string, _ []byte, _ time.Time, done func(error)) {
+func (p *slowProducer) send(ctx context.Context, r record) {
 	p.waiting.Go(func() {
 		select {
 		case <-time.After(p.answer):
-			done(nil)
+			r.done(r.at, nil)
 		case <-ctx.Done():
-			done(ctx.Err())
+			r.done(r.at, ctx.Err())
 		}
 	})
 }

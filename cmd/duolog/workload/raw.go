@@ -1,0 +1,275 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// A raw load sends and fetches whole batches by Kafka's protocol, and handles no single record. A client library takes more time for a record than a
+// broker does; on the broker's machine it hides what the broker could do for clients elsewhere. A raw load tries nothing again.
+
+// A share is partitions of one topic that one node leads, and that fit into one request.
+type share struct {
+	topic      string
+	id         kadm.TopicID
+	leader     int32
+	partitions []int32
+}
+
+// shares cuts the topics' partitions into shares of so many at most.
+func (b *kafkaBroker) shares(ctx context.Context, topics []string, most int) ([]share, error) {
+	found, err := b.admin.ListTopics(ctx, topics...)
+	if err = cmp.Or(err, found.Error()); err != nil {
+		return nil, fmt.Errorf("topic %s: %w", b.options.Topic, err)
+	}
+	var all []share
+	for _, t := range found.Sorted() {
+		led := map[int32][]int32{}
+		for _, p := range t.Partitions.Sorted() {
+			led[p.Leader] = append(led[p.Leader], p.Partition)
+		}
+		for _, leader := range slices.Sorted(maps.Keys(led)) {
+			for partitions := range slices.Chunk(led[leader], most) {
+				all = append(all, share{t.Topic, t.ID, leader, partitions})
+			}
+		}
+	}
+	return all, nil
+}
+
+// rawRequests is how many requests a raw producer has under way, as an idempotent producer may.
+const rawRequests = 5
+
+// recordOverhead is the most that a record without key and headers adds to its value.
+const recordOverhead = 16
+
+// rawProducer is one request under way. It has a producer id of its own, so the order of requests on the connection does not matter.
+type rawProducer struct {
+	client   *kgo.Client
+	producer message.Producer
+	shares   []share
+	records  []message.Record // of every batch
+	options  *Options
+	progress *Progress
+}
+
+// writeRaw is write for a raw load.
+func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (time.Duration, error) {
+	o := b.options
+	batch := cmp.Or(o.Batch, kafkaBatch)
+	shares, err := b.shares(ctx, o.topics(), max(min(cmp.Or(o.Request, kafkaRequest), inFlightBytes/rawRequests)/batch, 1))
+	if err != nil {
+		return 0, err
+	}
+	value := filler(o.Size)
+	count := max((batch-message.BatchHeaderBytes)/(len(value)+recordOverhead), 1)
+	var producers []*rawProducer
+	for range max(o.Clients, 1) {
+		client, err := kgo.NewClient(o.kafka()...)
+		if err != nil {
+			return 0, err
+		}
+		defer client.Close()
+		for i := range rawRequests {
+			r := &rawProducer{client: client, shares: shares, records: slices.Repeat([]message.Record{{Value: value}}, count), options: o, progress: p}
+			if len(shares) >= rawRequests {
+				r.shares = shares[i*len(shares)/rawRequests : (i+1)*len(shares)/rawRequests]
+			}
+			if r.producer.ID, r.producer.Epoch, err = newProducerID(ctx, client); err != nil {
+				return 0, err
+			}
+			producers = append(producers, r)
+		}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	f, began := &failures{stop: cancel}, time.Now()
+	late := time.AfterFunc(o.Time+lastAnswers, func() { cancel(errDone) })
+	defer late.Stop()
+	var all sync.WaitGroup
+	for _, r := range producers {
+		all.Go(func() { f.note(r.write(ctx, began.Add(o.Time))) })
+	}
+	all.Wait()
+	return time.Since(began), failed(ctx)
+}
+
+// newProducerID asks until the broker has one: Apache Kafka fetches a block of them first.
+func newProducerID(ctx context.Context, client *kgo.Client) (id int64, epoch int16, err error) {
+	for end := time.Now().Add(patience); ; time.Sleep(busyWait) {
+		answer, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, client)
+		if err != nil {
+			return 0, 0, err
+		}
+		if err = kerr.ErrorForCode(answer.ErrorCode); !kerr.IsRetriable(err) || time.Now().After(end) {
+			return answer.ProducerID, answer.ProducerEpoch, err
+		}
+	}
+}
+
+// write gives each of its partitions a batch, round after round.
+func (r *rawProducer) write(ctx context.Context, end time.Time) error {
+	for {
+		now := time.Now().UnixMilli()
+		for i := range r.records {
+			r.records[i].Timestamp = now
+		}
+		batch := message.Build(r.records, message.BuildOptions{Producer: &r.producer})
+		for i := range r.shares {
+			if !time.Now().Before(end) {
+				return nil
+			}
+			if err := r.send(ctx, &r.shares[i], batch); err != nil {
+				return err
+			}
+		}
+		r.producer.Sequence = (r.producer.Sequence + int32(len(r.records))) & math.MaxInt32
+	}
+}
+
+func (r *rawProducer) send(ctx context.Context, s *share, batch message.Batch) error {
+	topic := kmsg.ProduceRequestTopic{Topic: s.topic, TopicID: s.id}
+	for _, p := range s.partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+	}
+	request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(patience.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{topic}}
+	records, began := int64(len(s.partitions)*len(r.records)), time.Now()
+	r.progress.sent.Add(records)
+	answer, err := request.RequestWith(ctx, r.client.Broker(int(s.leader)))
+	if err != nil {
+		return err
+	}
+	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != len(s.partitions) {
+		return errors.New("the broker's answer lacks partitions")
+	}
+	for _, p := range answer.Topics[0].Partitions {
+		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+			return fmt.Errorf("topic %s partition %d: %w", s.topic, p.Partition, err)
+		}
+	}
+	r.progress.Records.Add(records)
+	r.progress.Times.Add(time.Since(began))
+	return nil
+}
+
+// What a raw consumer asks for, as Kafka's consumers do by default.
+const (
+	rawPartitionBytes = 1 << 20
+	rawPartitions     = 50
+)
+
+// readRaw is Consume for a raw load. It has one fetch under way at each node, and counts the bytes of batches.
+func (b *kafkaBroker) readRaw(ctx context.Context, p *Progress) (took time.Duration, bytes int64, err error) {
+	topics := b.options.topics()
+	first, end, err := b.bounds(ctx, topics)
+	if err != nil {
+		return 0, 0, err
+	}
+	shares, err := b.shares(ctx, topics, rawPartitions)
+	if err != nil {
+		return 0, 0, err
+	}
+	readers := map[int32]*rawReader{}
+	for _, s := range shares {
+		if readers[s.leader] == nil {
+			readers[s.leader] = &rawReader{node: b.client.Broker(int(s.leader)), first: first, end: end, progress: p}
+		}
+		readers[s.leader].shares = append(readers[s.leader].shares, s)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	f, began := &failures{stop: cancel}, time.Now()
+	var all sync.WaitGroup
+	for _, r := range readers {
+		all.Go(func() {
+			for i := range r.shares {
+				f.note(r.read(ctx, &r.shares[i]))
+			}
+		})
+	}
+	all.Wait()
+	for _, r := range readers {
+		bytes += r.bytes
+	}
+	return time.Since(began), bytes, failed(ctx)
+}
+
+// rawReader fetches from one node.
+type rawReader struct {
+	node       *kgo.Broker
+	shares     []share
+	first, end kadm.ListedOffsets
+	progress   *Progress
+	bytes      int64
+}
+
+// read fetches a share's partitions up to their ends.
+func (r *rawReader) read(ctx context.Context, s *share) error {
+	next := map[int32]int64{}
+	for _, p := range s.partitions {
+		next[p] = r.first[s.topic][p].Offset
+	}
+	for {
+		topic := kmsg.FetchRequestTopic{Topic: s.topic, TopicID: s.id}
+		for _, p := range s.partitions {
+			if next[p] < r.end[s.topic][p].Offset {
+				asked := kmsg.NewFetchRequestTopicPartition()
+				asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = p, next[p], rawPartitionBytes
+				topic.Partitions = append(topic.Partitions, asked)
+			}
+		}
+		if len(topic.Partitions) == 0 {
+			return nil
+		}
+		request := kmsg.NewPtrFetchRequest()
+		request.MaxBytes, request.Topics = rawPartitions*rawPartitionBytes, []kmsg.FetchRequestTopic{topic}
+		answer, err := request.RequestWith(ctx, r.node)
+		if err != nil {
+			return err
+		}
+		if err := r.count(s, answer, next); err != nil {
+			return fmt.Errorf("topic %s: %w", s.topic, err)
+		}
+	}
+}
+
+// count goes through the headers of an answer's batches. The last one of a partition may be cut off.
+func (r *rawReader) count(s *share, answer *kmsg.FetchResponse, next map[int32]int64) error {
+	const counted = 12 // bytes of a batch that its length leaves out
+	before := r.bytes
+	for _, t := range answer.Topics {
+		for _, p := range t.Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return fmt.Errorf("partition %d: %w", p.Partition, err)
+			}
+			for rest := message.Batch(p.RecordBatches); len(rest) >= message.BatchHeaderBytes && next[p.Partition] < r.end[s.topic][p.Partition].Offset; {
+				size := int(rest.Length()) + counted
+				if size < message.BatchHeaderBytes || size > len(rest) {
+					break
+				}
+				if !rest.IsControl() {
+					r.progress.Records.Add(int64(rest.Count()))
+				}
+				next[p.Partition], r.bytes, rest = int64(rest.LastOffset())+1, r.bytes+int64(size), rest[size:]
+			}
+		}
+	}
+	if r.bytes == before {
+		return cmp.Or(kerr.ErrorForCode(answer.ErrorCode), errors.New("a fetch below the end brings no batch"))
+	}
+	return nil
+}
