@@ -2,6 +2,7 @@ package message
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -83,6 +84,16 @@ func BenchmarkCheckRecords1000x1KB(b *testing.B) {
 			}
 		}
 	})
+}
+
+func BenchmarkCheckRecords10000x100B(b *testing.B) {
+	batch := Build(slices.Repeat([]Record{{Value: make([]byte, 100)}}, 10_000), BuildOptions{})
+	b.SetBytes(int64(len(batch)))
+	for b.Loop() {
+		if _, err := batch.CheckRecords(RecordRules{}); err != nil {
+			b.Fatal(err)
+		}
+	}
 }
 
 func BenchmarkBuild1000x1KB(b *testing.B) {

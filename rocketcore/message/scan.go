@@ -50,7 +50,54 @@ func (c *scan) next(r *scanned) (bool, error) {
 	return true, nil
 }
 
+// usualFields is a short way up to the headers of a good record that is seen whole. It takes nothing of any other, and fields judges that.
+func (c *scan) usualFields(r *scanned) bool {
+	size, at := shortVarint(c.seen, 0)
+	if size < 0 || at < 0 || size > len(c.seen)-at {
+		return false
+	}
+	b := c.seen[:at+size]
+	delta, at := shortVarint(b, at+1) // behind the attributes
+	offset, at := shortVarint(b, at)
+	key, at := shortVarint(b, at)
+	if at < 0 || key < -1 || offset != c.index {
+		return false
+	}
+	value, at := shortVarint(b, at+max(key, 0))
+	if at < 0 || value < -1 || at+max(value, 0) >= len(b) {
+		return false
+	}
+	if r.nullKey = key < 0; !c.fixedTime {
+		r.timestamp += int64(delta)
+	}
+	c.end = c.pos + int64(len(b))
+	c.take(at + max(value, 0))
+	return true
+}
+
+// shortVarint reads a zigzag number of up to three bytes at a place, and returns the place behind it. That is negative if there is no such number,
+// or if the place was.
+func shortVarint(b []byte, at int) (n, behind int) {
+	for shift := 0; uint(at) < uint(len(b)) && shift < 21; shift += 7 {
+		n |= int(b[at]&0x7f) << shift
+		if at++; b[at-1] < 0x80 {
+			return n>>1 ^ -(n & 1), at
+		}
+	}
+	return 0, -1
+}
+
 func (c *scan) record(r *scanned) error {
+	if !c.usualFields(r) {
+		if err := c.fields(r); err != nil {
+			return err
+		}
+	}
+	return c.scanHeaders(r)
+}
+
+// fields takes what comes before a record's headers.
+func (c *scan) fields(r *scanned) error {
 	size, ok := c.varint()
 	if !ok || size < 0 {
 		return c.malformed("its length")
@@ -79,7 +126,7 @@ func (c *scan) record(r *scanned) error {
 	if !ok || !c.skip(int64(max(value, 0))) {
 		return c.malformed("its value")
 	}
-	return c.scanHeaders(r)
+	return nil
 }
 
 func (c *scan) scanHeaders(r *scanned) error {

@@ -82,7 +82,7 @@ func (b Batch) checkRecords(r RecordRules, whole int) (Checked, error) {
 			break
 		}
 		checked.look(&record)
-		bad.judge(r, &record, c.index)
+		bad.judge(&r, &record, c.index)
 	}
 	if len(bad.Records) > 0 {
 		refused := bad // else every batch would cost the memory of one that is refused
@@ -102,7 +102,7 @@ func (c *Checked) look(r *scanned) {
 }
 
 // judge adds a record that breaks a topic's rule to the list.
-func (e *RecordsError) judge(r RecordRules, record *scanned, index int) {
+func (e *RecordsError) judge(r *RecordRules, record *scanned, index int) {
 	switch {
 	case r.RequireKeys && record.nullKey:
 		e.add(ErrInvalidRecord, index, "required message key is missing: the topic is compacted, it keeps the newest record of each key")
