@@ -120,6 +120,7 @@ func (f *Front) fetch(r *kafka.Request) kafka.Reply {
 		}
 		r.Asked = x.waited
 		x.delivered()
+		x.readAhead()
 		return x, nil
 	})
 }
@@ -289,7 +290,7 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 	want := max(min(p.max, x.maxBytes-x.bytes), 0)
 	limit := x.reserve(ctx, want, first)
 	first = first && (limit > 0 || want == 0) // without memory not even one batch; the bounds are still to be told
-	got, err := p.place.store.ReadVerified(ctx, p.place.queue, p.from, rocketcore.ReadOptions{MaxBytes: limit, MinOne: first, Isolation: x.isolation})
+	got, err := x.front.ahead.read(ctx, aheadKey{p.place.store, p.place.queue, p.from, x.isolation}, limit, first)
 	p.start, p.end, p.stable, p.stored = got.Start, got.End, got.Stable, got.Bytes
 	if err != nil {
 		x.unreserve(limit)

@@ -57,6 +57,7 @@ type Front struct {
 	producerIDs  producerIDs
 	fetchMemory  *fetchMemory
 	fetches      *sync.Pool // of *fetch
+	ahead        *readsAhead
 	sessions     *fetchsession.Cache
 	groups       *coordinators
 	shares       *sharesession.Sessions
@@ -87,6 +88,7 @@ func New(node Node, o Options) (*Front, error) {
 	}
 	f.shards = leader.Provide(o.Leaders, "transactions", f.answerTransaction)
 	f.fetches = &sync.Pool{New: func() any { return &fetch{notify: make(chan struct{}, 1)} }}
+	f.ahead = newReadsAhead(o.FetchMemoryBytes/8, o.Metrics)
 	f.large = newLargeAnswers(o.FetchMemoryBytes / 2)
 	f.sessions = fetchsession.New(fetchsession.Options{Slots: o.FetchSessions, Metrics: o.Metrics})
 	f.shares = sharesession.New(o.Share.Sessions, o.Metrics)
@@ -128,8 +130,11 @@ func (f *Front) Configure(o Options) error {
 	return nil
 }
 
-// Close ends what the front does by itself, which is to coordinate groups and transactions, when its listeners are closed.
-func (f *Front) Close() { f.groups.close() }
+// Close ends what the front does by itself, which is to coordinate groups and transactions and to read ahead, when its listeners are closed.
+func (f *Front) Close() {
+	f.groups.close()
+	f.ahead.close()
+}
 
 // Serve is the wire.Handler of Kafka listeners.
 func (f *Front) Serve(c *wire.Conn) error { return f.server.Serve(c) }
