@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/internal/vfs"
 )
 
 // bareLimits measures loops that do nothing but a broker's system calls.
@@ -25,6 +27,7 @@ func (s settings) bareLimits() (string, error) {
 	}{
 		{"append 8 MiB to a file, `fsync`", func() (float64, error) { return s.diskLoop(8 << 20) }},
 		{"append 64 KiB to a file, `fsync`", func() (float64, error) { return s.diskLoop(64 << 10) }},
+		{"write 4 MiB past the page cache, `fdatasync`", s.directLoop},
 		{"write 1 MiB to a loopback socket, read it", s.loopbackLoop},
 		{"send a cached file to that socket by `sendfile`, as Apache Kafka does", func() (float64, error) { return s.fileLoop(sendFile) }},
 		{"the same by `pread`, CRC-32C and `write`, as duolog does", func() (float64, error) { return s.fileLoop(sendChecked()) }},
@@ -36,7 +39,7 @@ func (s settings) bareLimits() (string, error) {
 			if err == nil {
 				rates[i], err = loop.run()
 			}
-			if err != nil {
+			if err != nil && !errors.Is(err, errors.ErrUnsupported) { // then its rate is 0
 				return "", err
 			}
 		}
@@ -66,6 +69,41 @@ func (s settings) diskLoop(size int) (float64, error) {
 		return errors.Join(err, f.Sync())
 	})
 	return rate, errors.Join(err, f.Close(), os.Remove(f.Name()))
+}
+
+// directLoop writes a preallocated file again and again, as a log does whose segments are recycled.
+func (s settings) directLoop() (rate float64, err error) {
+	const step, size = 4 << 20, 1 << 30
+	fs, ok := vfs.FS(vfs.Disk{}).(vfs.DirectFS)
+	if !ok {
+		return 0, errors.ErrUnsupported
+	}
+	name := filepath.Join(s.dir, "bare-direct")
+	f, err := vfs.Disk{}.Create(name)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
+	if err := f.Preallocate(size); err != nil {
+		return 0, err
+	}
+	memory, free, err := fs.DirectMemory(step)
+	if err != nil {
+		return 0, err
+	}
+	defer free()
+	direct, err := fs.OpenDirect(name)
+	if err != nil {
+		return 0, err
+	}
+	at := int64(0)
+	rate, err = s.repeat(step, func(chunk []byte) error {
+		copy(memory, chunk)
+		_, err := direct.WriteAt(memory, at%size)
+		at += step
+		return errors.Join(err, f.SyncData())
+	})
+	return rate, errors.Join(err, direct.Close())
 }
 
 // socketStep is what the loops on a socket move at a time.

@@ -34,7 +34,7 @@ func (s settings) enter(ctx context.Context, c contender) (v *server, err error)
 func ourNodes(count int, flags ...string) starter {
 	return func(ctx context.Context, s settings) (_ *server, err error) {
 		o := s.node(s.dir)
-		o.Args = append(o.Args, flags...)
+		o.Args = append(append(o.Args, ourPromptRemoval), flags...)
 		nodes := make([]*node.Node, 1)
 		if count > 1 {
 			nodes, err = node.StartCluster(ctx, o, count)
@@ -50,7 +50,7 @@ func ourNodes(count int, flags ...string) starter {
 
 func kafkaNodes(count int, properties ...string) starter {
 	return func(ctx context.Context, s settings) (*server, error) {
-		nodes, err := peers.StartKafkaCluster(ctx, s.home, s.dir, count, properties...)
+		nodes, err := peers.StartKafkaCluster(ctx, s.home, s.dir, count, append(properties, kafkaPromptRemoval)...)
 		if err != nil {
 			return nil, err
 		}

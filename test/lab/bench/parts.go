@@ -7,13 +7,14 @@ import (
 
 // A load is one row of a table.
 type load struct {
-	name string
-	args []string // of duolog bench; grpcAddress stands for the server's
-	fill []string // a run that writes what this load and later ones read
-	cold bool     // the files leave the kernel's cache first
-	half bool     // at half of what the slowest server manages
-	warm bool     // each server does it first until its rate is steady
-	bulk bool     // it fills the page cache by hundreds of MB a second; see warmMemory
+	name    string
+	args    []string // of duolog bench; grpcAddress stands for the server's
+	fill    []string // a run that writes what this load and later ones read
+	cold    bool     // the files leave the kernel's cache first
+	half    bool     // at half of what the slowest server manages
+	warm    bool     // each server does it first until its rate is steady
+	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmMemory. If it writes, all topics go before each run
+	flatOut bool     // its rate is given, but none that a server reaches: the one that it does reach is the result
 }
 
 const grpcAddress = "ADDRESS"
@@ -52,23 +53,35 @@ var words = strings.Fields
 var (
 	produceOne   = load{name: "produce 1000 B, 1 producer", args: words("produce --topic large"), warm: true, bulk: true}
 	produceMany  = load{name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16"), bulk: true}
-	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16")}
+	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16"), bulk: true}
+	produceRead  = load{name: "produce 1000 B while a consumer reads", args: words("latency --topic latency --rate 1e8 --records 1000000"), bulk: true, flatOut: true}
+	consumeCold  = load{name: "consume 1000 B, in no cache", args: consume.args, cold: true, bulk: true}
 	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bulk: true}
 	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true}
 )
 
+// raw is a load without the client library's work for each record. It comes behind the load itself, which has filled the topic and warmed the servers.
+func raw(l load) load {
+	l.name, l.args, l.fill, l.warm = "raw: "+l.name, append(slices.Clone(l.args), "--raw"), nil, false
+	return l
+}
+
+// Loads that write in bulk come before those that need a topic filled.
 var parts = []part{
 	{
 		name: "kafka", title: "Kafka's protocol", pairs: promises,
 		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync},
-		loads:   []load{produceOne, endToEnd, consume, {name: "consume 1000 B, in no cache", args: consume.args, cold: true, bulk: true}, produceMany, produceSmall},
+		loads: []load{
+			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany), raw(produceSmall),
+			consume, raw(consume), consumeCold,
+		},
 	},
 	{
 		name: "tls", title: "TLS and permissions",
 		method:  "Clients show a certificate, and one of 1,000 rules allows each request.",
 		servers: []contender{{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()}, {ours + ", open", ourNodes(1)}},
 		pairs:   slices.Concat([]pair{{"duolog secured against open", 2, 3}}, defaults),
-		loads:   []load{produceOne, consume},
+		loads:   []load{produceOne, raw(produceOne), consume},
 	},
 	{
 		name: "transactions", title: "Kafka transactions of 100 records",
@@ -112,6 +125,6 @@ var parts = []part{
 		name: "cluster", title: "Three nodes, three replicas, by Kafka's protocol",
 		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ours, ourNodes(clusterNodes)}},
 		pairs:   []pair{{"defaults: only duolog syncs", 1, 0}},
-		loads:   []load{produceOne, endToEnd, consume, produceMany, produceSmall},
+		loads:   []load{produceOne, endToEnd, produceMany, produceSmall, raw(produceSmall), consume},
 	},
 }

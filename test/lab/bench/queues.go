@@ -16,23 +16,23 @@ var queueCounts = []int{10, 10_000, 100_000}
 // topicQueues is the most that one topic gets.
 const topicQueues = 10_000
 
-// queueBatch lets a batch hold as many records however few the queues are.
-const queueBatch = "65536"
+// queueLoad lets a batch hold as many records however few the queues are, and requests be alike: left to itself the client puts all that it has under
+// way, 20 MB, into one request over ten thousand queues, and has nothing left to send until that is answered.
+var queueLoad = words("--batch 65536 --request 1048576")
 
-// queueRequest lets requests be alike, too: left to itself the client puts all that it has under way, 20 MB, into one request over ten
-// thousand queues, and has nothing left to send until that is answered.
-const queueRequest = "1048576"
+// rawQueueLoad has batches of the Java producer's size, so that a run reaches every queue.
+var rawQueueLoad = words("--raw --batch 16384 --request 1048576")
 
 // crowd is what many queues cost.
 type crowd struct {
-	loads   []measured // by queueCounts
-	idle    float64    // of a core, with all of them
-	restart time.Duration
-	rss     int64 // after the restart
+	loads, raw []measured // by queueCounts
+	idle       float64    // of a core, with all of them
+	restart    time.Duration
+	rss        int64 // after the restart
 }
 
 // overQueues lets the same load over few and over many queues of a node take turns, and returns the medians.
-func (s settings) overQueues(ctx context.Context, n *node.Node, counts []int, request string) ([]measured, error) {
+func (s settings) overQueues(ctx context.Context, n *node.Node, counts []int, load []string) ([]measured, error) {
 	v := serverOf(n)
 	runs := make([][]measured, len(counts))
 	for range s.rounds {
@@ -40,8 +40,8 @@ func (s settings) overQueues(ctx context.Context, n *node.Node, counts []int, re
 			if err := warmMemory(); err != nil {
 				return nil, err
 			}
-			m, err := s.bench(ctx, v, "produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
-				"--partitions", fmt.Sprint(min(count, topicQueues)), "--batch", queueBatch, "--request", request, "--time", s.duration.String())
+			m, err := s.bench(ctx, v, append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
+				"--partitions", fmt.Sprint(min(count, topicQueues)), "--time", s.duration.String()}, load...)...)
 			if err != nil {
 				return nil, err
 			}
@@ -59,10 +59,11 @@ const queueTurns = 5
 func measureQueues(ctx context.Context, s settings) error {
 	s.duration, s.rounds = s.duration/queueTurns, queueTurns
 	return withNode(ctx, s, func(n *node.Node) error {
-		for _, requests := range []struct{ most, remark string }{
-			{queueRequest, "requests of 1 MiB at most"}, {"0", "requests as large as the client likes"},
-		} {
-			loads, err := s.overQueues(ctx, n, queueCounts[:2], requests.most)
+		for _, requests := range []struct {
+			load   []string
+			remark string
+		}{{queueLoad, "requests of 1 MiB at most"}, {queueLoad[:2], "requests as large as the client likes"}} {
+			loads, err := s.overQueues(ctx, n, queueCounts[:2], requests.load)
 			if err != nil {
 				return err
 			}
@@ -86,7 +87,10 @@ func (s settings) manyQueues(ctx context.Context) (c crowd, err error) {
 		return c, err
 	}
 	defer func() { err = errors.Join(err, n.Stop()) }()
-	if c.loads, err = s.overQueues(ctx, n, queueCounts, queueRequest); err != nil {
+	if c.loads, err = s.overQueues(ctx, n, queueCounts, queueLoad); err != nil {
+		return c, err
+	}
+	if c.raw, err = s.overQueues(ctx, n, queueCounts, rawQueueLoad); err != nil {
 		return c, err
 	}
 	const rest, alone = 5 * time.Second, 10 * time.Second

@@ -69,7 +69,7 @@ func (l *securedListener) use(ctx context.Context, v *server) (*server, error) {
 	if err != nil {
 		return nil, errors.Join(err, v.stop())
 	}
-	v.kafka, v.flags = l.address, l.flags
+	v.open, v.kafka, v.flags = v.kafka, l.address, l.flags
 	return v, nil
 }
 
@@ -98,7 +98,7 @@ func securedNode(flags ...string) starter {
 			return nil, err
 		}
 		o.Listeners += ",SSL://" + l.address
-		o.Args = append(o.Args, flags...)
+		o.Args = append(append(o.Args, ourPromptRemoval), flags...)
 		for _, property := range l.properties {
 			name, value, _ := strings.Cut(property, "=")
 			o.Args = append(o.Args, "--"+strings.ReplaceAll(name, ".", "-")+"="+value)

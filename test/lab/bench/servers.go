@@ -19,6 +19,7 @@ import (
 type server struct {
 	name                    string
 	kafka, nameServer, grpc string   // addresses, as far as it has them
+	open                    string   // where kafka is secured: an address of Kafka's protocol that is not
 	flags                   []string // that the generator needs to connect
 	jvm                     bool
 	dir                     string // its files

@@ -68,6 +68,9 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 					return nil, err
 				}
 			}
+			if err := l.tidy(ctx, servers...); err != nil {
+				return nil, err
+			}
 			if l.bulk {
 				syscall.Sync() // else the memory is cold again when the disk is idle
 				if err := warmMemory(); err != nil {
@@ -78,11 +81,27 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 			if err != nil {
 				return nil, err
 			}
+			if l.flatOut {
+				m.What = "produce"
+			}
 			m.log(l.name, servers[i])
 			runs[i] = append(runs[i], m)
 		}
 	}
-	return runs, nil
+	return runs, l.tidy(ctx, servers...)
+}
+
+// tidy removes what runs have written, if this load writes in bulk.
+func (l *load) tidy(ctx context.Context, servers ...*server) error {
+	if !l.bulk || l.args[0] == "consume" {
+		return nil
+	}
+	for _, v := range servers {
+		if err := v.tidy(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m *measured) log(what string, v *server) {
