@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/duolog/duolog/internal/bubble"
 )
 
 func TestPacer(t *testing.T) {
@@ -23,7 +25,7 @@ func TestPacer(t *testing.T) {
 		"a crowd of them":       {1000, 0, large, pacePatience},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				p := newPacer(limit)
 				for range c.before {
 					go func() {
@@ -45,7 +47,7 @@ func TestPacer(t *testing.T) {
 
 // A frame holds its place from when it is read until it is released, also if its client goes away halfway.
 func TestFramesGiveTheirPlaceBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l, err := NewListener(nil, Options{PacedBytes: 2 * pacedFrom})
 		if err != nil {
 			t.Fatal(err)
