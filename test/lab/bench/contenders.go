@@ -34,7 +34,7 @@ func (s settings) enter(ctx context.Context, c contender) (v *server, err error)
 func ourNodes(count int, flags ...string) starter {
 	return func(ctx context.Context, s settings) (_ *server, err error) {
 		o := s.node(s.dir)
-		o.Args = append(append(o.Args, ourPromptRemoval), flags...)
+		o.Args = append(o.Args, flags...)
 		nodes := make([]*node.Node, 1)
 		if count > 1 {
 			nodes, err = node.StartCluster(ctx, o, count)

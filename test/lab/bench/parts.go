@@ -13,7 +13,7 @@ type load struct {
 	cold    bool     // the files leave the kernel's cache first
 	half    bool     // at half of what the slowest server manages
 	warm    bool     // each server does it first until its rate is steady
-	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmMemory. If it writes, all topics go before each run
+	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmMemory. If it writes, all topics go after each run
 	flatOut bool     // its rate is given, but none that a server reaches: the one that it does reach is the result
 }
 

@@ -20,8 +20,8 @@ const topicQueues = 10_000
 // way, 20 MB, into one request over ten thousand queues, and has nothing left to send until that is answered.
 var queueLoad = words("--batch 65536 --request 1048576")
 
-// rawQueueLoad has batches of the Java producer's size, so that a run reaches every queue.
-var rawQueueLoad = words("--raw --batch 16384 --request 1048576")
+// rawQueueLoad has ten batches in a request, which ten queues can fill, and batches so small that a run reaches every queue.
+var rawQueueLoad = words("--raw --batch 4200 --request 42000")
 
 // crowd is what many queues cost.
 type crowd struct {
@@ -90,6 +90,7 @@ func (s settings) manyQueues(ctx context.Context) (c crowd, err error) {
 	if c.loads, err = s.overQueues(ctx, n, queueCounts, queueLoad); err != nil {
 		return c, err
 	}
+	s.duration *= 2
 	if c.raw, err = s.overQueues(ctx, n, queueCounts, rawQueueLoad); err != nil {
 		return c, err
 	}

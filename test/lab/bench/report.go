@@ -182,7 +182,7 @@ func (c *crowd) markdown() string {
 		fmt.Fprintf(&b, "| produce 1000 B, 64 in a batch, 1 MiB in a request, over %d queues | %s; client's limit %s |\n", queueCounts[i], m.cell(), m.clientLimit())
 	}
 	for i, m := range c.raw {
-		fmt.Fprintf(&b, "| raw: the same, 16 in a batch, over %d queues | %s; client's limit %s |\n", queueCounts[i], m.cell(), m.clientLimit())
+		fmt.Fprintf(&b, "| raw: 4 in a batch, 10 batches in a request, over %d queues | %s; client's limit %s |\n", queueCounts[i], m.cell(), m.clientLimit())
 	}
 	fmt.Fprintf(&b, "| CPU of the idle node with all of them | %.1f %% of a core |\n", 100*c.idle)
 	fmt.Fprintf(&b, "| restart with all of them | %d ms, %d MiB |\n", c.restart.Milliseconds(), c.rss>>20)

@@ -98,7 +98,7 @@ func securedNode(flags ...string) starter {
 			return nil, err
 		}
 		o.Listeners += ",SSL://" + l.address
-		o.Args = append(append(o.Args, ourPromptRemoval), flags...)
+		o.Args = append(o.Args, flags...)
 		for _, property := range l.properties {
 			name, value, _ := strings.Cut(property, "=")
 			o.Args = append(o.Args, "--"+strings.ReplaceAll(name, ".", "-")+"="+value)

@@ -13,20 +13,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Settings by which the servers remove the files of a deleted topic at once, and not in another server's turn.
-const (
-	ourPromptRemoval   = "--log-retention-check-interval-ms=1000"
-	kafkaPromptRemoval = "log.segment.delete.delay.ms=0"
-)
+// kafkaPromptRemoval has Apache Kafka remove the files of a deleted topic at once, and not in another server's turn.
+const kafkaPromptRemoval = "log.segment.delete.delay.ms=0"
 
 const (
-	tidyBytes    = 1280 << 20 // a node without topics keeps less: ours has a segment, the one before, and two spare ones
+	// tidyBytes is more than a log without topics keeps: ours has a segment, the one before, and two spare ones. Each node has a log for each node.
+	tidyBytes = 1100 << 20
+	// tidyRest is how long no file has gone when all have.
+	tidyRest     = 2 * time.Second
 	tidyPatience = 2 * time.Minute
 )
 
 // tidy deletes a server's topics, and waits until their files are gone. A run writes gigabytes. Were they kept, the disk would fill up, and later
 // runs would get blocks that a virtual disk has never stored, at a tenth of the speed.
-func (v *server) tidy(ctx context.Context) error {
+func (v *server) tidy(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, tidyPatience)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(cmp.Or(v.open, v.kafka)))
@@ -43,9 +43,25 @@ func (v *server) tidy(ctx context.Context) error {
 	if err = cmp.Or(err, deleted.Error()); err != nil {
 		return fmt.Errorf("%s: deleting topics: %w", v.name, err)
 	}
-	for {
+	if !v.jvm { // only for now: during a run, retention would copy new records out of the segment that they share with deleted ones
+		if err := alter(ctx, admin, kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("100")}); err != nil {
+			return err
+		}
+		defer func() {
+			err = errors.Join(err, alter(ctx, admin, kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("3600000")}))
+		}()
+	}
+	return v.awaitRemoval(ctx)
+}
+
+func (v *server) awaitRemoval(ctx context.Context) error {
+	logs := int64(len(v.pids) * len(v.pids))
+	for before, since := int64(0), time.Now(); ; {
 		bytes, err := bytesBelow(v.dir)
-		if err != nil || bytes <= int64(len(v.pids))*tidyBytes {
+		if bytes != before {
+			before, since = bytes, time.Now()
+		}
+		if err != nil || bytes <= tidyBytes || bytes <= logs*tidyBytes && time.Since(since) >= tidyRest {
 			return err
 		}
 		select {
@@ -54,6 +70,17 @@ func (v *server) tidy(ctx context.Context) error {
 			return fmt.Errorf("%s keeps %d MiB of deleted topics: %w", v.name, bytes>>20, ctx.Err())
 		}
 	}
+}
+
+const retentionInterval = "log.retention.check.interval.ms"
+
+// alter changes a setting of all nodes.
+func alter(ctx context.Context, admin *kadm.Client, change kadm.AlterConfig) error {
+	answers, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})
+	for _, a := range answers {
+		err = errors.Join(err, a.Err)
+	}
+	return err
 }
 
 // bytesBelow sums up the files of a directory, while some of them go.

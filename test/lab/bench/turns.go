@@ -60,6 +60,9 @@ func timed(args []string, d time.Duration) []string {
 // takeTurns returns the runs by server and round. Each round begins with another server.
 func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args []string) ([][]measured, error) {
 	runs := make([][]measured, len(servers))
+	if err := l.tidy(ctx, servers...); err != nil {
+		return nil, err
+	}
 	for round := range s.rounds {
 		for turn := range servers {
 			i := (turn + round) % len(servers)
@@ -67,9 +70,6 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 				if err := node.DropCaches(servers[i].dir); err != nil {
 					return nil, err
 				}
-			}
-			if err := l.tidy(ctx, servers...); err != nil {
-				return nil, err
 			}
 			if l.bulk {
 				syscall.Sync() // else the memory is cold again when the disk is idle
@@ -86,9 +86,12 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 			}
 			m.log(l.name, servers[i])
 			runs[i] = append(runs[i], m)
+			if err := l.tidy(ctx, servers[i]); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return runs, l.tidy(ctx, servers...)
+	return runs, nil
 }
 
 // tidy removes what runs have written, if this load writes in bulk.
