@@ -41,7 +41,7 @@ func (s soak) watch(ctx context.Context, n *node.Node, dir string) (series, erro
 		if err != nil {
 			return taken, err
 		}
-		disk, err := sizeOf(dir)
+		disk, err := node.SizeOf(dir)
 		if err != nil {
 			return taken, err
 		}

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/duolog/duolog/test/harness/node"
 )
 
 // kafkaPromptRemoval has Apache Kafka remove the files of a deleted topic at once, and not in another server's turn.
@@ -57,7 +57,7 @@ func (v *server) tidy(ctx context.Context) (err error) {
 func (v *server) awaitRemoval(ctx context.Context) error {
 	logs := int64(len(v.pids) * len(v.pids))
 	for before, since := int64(0), time.Now(); ; {
-		bytes, err := bytesBelow(v.dir)
+		bytes, err := node.SizeOf(v.dir)
 		if bytes != before {
 			before, since = bytes, time.Now()
 		}
@@ -81,22 +81,4 @@ func alter(ctx context.Context, admin *kadm.Client, change kadm.AlterConfig) err
 		err = errors.Join(err, a.Err)
 	}
 	return err
-}
-
-// bytesBelow sums up the files of a directory, while some of them go.
-func bytesBelow(dir string) (sum int64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		var info fs.FileInfo
-		if err == nil {
-			info, err = d.Info()
-		}
-		if err == nil {
-			sum += info.Size()
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return err
-	})
-	return sum, err
 }

@@ -1,0 +1,28 @@
+package node
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+)
+
+// SizeOf sums up the lengths of the files below dir, while some of them may go.
+func SizeOf(dir string) (bytes int64, err error) {
+	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // deleted while we look, which is what it is about
+		}
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil {
+			bytes += info.Size()
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+	return bytes, err
+}
