@@ -14,7 +14,7 @@ const foldBytes = 256
 
 var canFold = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPCLMULQDQ && cpu.X86.HasSSE42
 
-// foldBy moves the two halves of 16 bytes forward by foldBytes.
+// foldBy moves the low and the high word of a 16-byte lane forward by foldBytes.
 var foldBy = [2]uint64{power(8*foldBytes + 32), power(8*foldBytes - 32)}
 
 // power is x^n modulo the polynomial, with its bits in the order in which a carry-less multiplication of reflected data needs them.
