@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/must"
 )
 
@@ -28,9 +29,9 @@ func TestStream(t *testing.T) {
 	if _, err := io.ReadAll(stranger); err != nil {
 		t.Error(err)
 	}
-	if want := "these bytes look like Kafka on a gRPC listener (TEST); try port 9092"; !strings.Contains(d.log.String(), want) {
-		t.Errorf("log says %s", d.log)
-	}
+	bubble.Eventually(t, func() bool { // the line follows the end of the connection
+		return strings.Contains(d.log.String(), "these bytes look like Kafka on a gRPC listener (TEST); try port 9092")
+	})
 	client := d.dial(t)
 	const text = "PRI * HTTP/2.0\r\n\r\nand more"
 	mustWrite(t, client, []byte(text))
