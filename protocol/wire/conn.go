@@ -40,7 +40,7 @@ type Conn struct {
 	queue       []queued
 	queuedBytes int64
 	owed        int           // replies queued or being written
-	writing     bool          // the writer goroutine lives
+	writing     bool          // the writer goroutine lives, or a caller of SendBorrowed writes
 	writeErr    error         // why writing ended, once it has
 	room        chan struct{} // closed when the queue shrinks or the writer ends; nil when nobody waits
 }

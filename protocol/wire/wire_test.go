@@ -353,3 +353,16 @@ func TestCloseCutsWhenTimeIsUp(t *testing.T) {
 	}
 	mustBeCut(t, c)
 }
+
+// A reply that its sender writes itself keeps its place, and what is queued meanwhile follows it.
+func TestBorrowedRepliesKeepTheirPlace(t *testing.T) {
+	large := bytes.Repeat([]byte("a"), 3*writeBytes)
+	d := open(t, Options{MaxQueuedBytes: 1 << 30}, func(c *Conn) error {
+		var inside error
+		err := c.SendBorrowed(func() { inside = errors.Join(c.Send([]byte("b")), c.SendBorrowed(func() {}, []byte("c"))) }, large)
+		return errors.Join(err, inside, c.SendBorrowed(func() {}, []byte("d")))
+	})
+	if got, err := io.ReadAll(d.dial(t)); err != nil || string(got) != string(large)+"bcd" {
+		t.Errorf("%d bytes that end with %q, %v", len(got), got[max(len(got)-5, 0):], err)
+	}
+}

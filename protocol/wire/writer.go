@@ -45,9 +45,52 @@ func (c *Conn) Send(bytes ...[]byte) error {
 }
 
 // SendBorrowed is Send for bytes that belong to the connection until done is called: when they have left. If they never will, done
-// may not be called at all.
+// may not be called at all. Where no other reply is being written, the caller writes them itself, while its processor has them in its cache.
 func (c *Conn) SendBorrowed(done func(), bytes ...[]byte) error {
-	return c.enqueue(queued{bytes: bytes, done: done, size: sizeOf(bytes)}, true)
+	q := queued{bytes: bytes, done: done, size: sizeOf(bytes)}
+	if !c.becomeWriter(q.size) {
+		return c.enqueue(q, true)
+	}
+	buf := writeBuffers.Get().(*writeBuffer)
+	defer writeBuffers.Put(buf)
+	buf.bytes = buf.bytes[:0]
+	err := c.writeOne(buf, q)
+	if err == nil {
+		err = c.flush(buf)
+	}
+	if err != nil {
+		c.Close(err)
+	}
+	c.leaveWriting()
+	return err
+}
+
+// becomeWriter lets the caller write one reply of so many bytes, if nobody writes.
+func (c *Conn) becomeWriter(size int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.writing || c.writeErr != nil {
+		return false
+	}
+	c.writing, c.owed, c.queuedBytes = true, c.owed+1, c.queuedBytes+size
+	return true
+}
+
+// leaveWriting follows becomeWriter. What was queued meanwhile is for the writer goroutine.
+func (c *Conn) leaveWriting() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.writing = false; len(c.queue) > 0 {
+		c.startWriter()
+	}
+	c.wakeWaiting()
+}
+
+// startWriter needs mu.
+func (c *Conn) startWriter() {
+	c.writing = true
+	c.listener.running.Add(1)
+	c.listener.workers.run(c.writer)
 }
 
 // TrySend is Send for messages that nobody waits for: ErrQueueFull at once instead of waiting.
@@ -101,9 +144,7 @@ func (c *Conn) enqueue(q queued, wait bool) error {
 	c.queuedBytes += q.size
 	c.owed++
 	if !c.writing {
-		c.writing = true
-		c.listener.running.Add(1)
-		c.listener.workers.run(c.writer)
+		c.startWriter()
 	}
 	return nil
 }
