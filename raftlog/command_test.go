@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/duolog/duolog/internal/crc32c"
@@ -139,5 +140,41 @@ func TestKnownPartOfABodyIsNotReadAgain(t *testing.T) {
 	}
 	if wrong := (Command{Body: body, Checked: Checked{From: 9, CRC: 1}}); bodyCRC(&wrong) == crc32c.Sum(body) {
 		t.Error("the known checksum was not used")
+	}
+}
+
+func TestLanesLieSideBySide(t *testing.T) {
+	// A command is its lane and a letter; lane 0 is none, and a capital one is large.
+	for proposed, want := range map[string]string{
+		"2a 1b 2c 1d":       "1b 1d 2a 2c",
+		"2a 1b 0c 2d 1e 0f": "1b 2a 0c 1e 2d 0f",
+		"0b 0a":             "0b 0a",
+		"2a 1b 1C 2d 1e":    "1b 2a | 1C | 1e 2d",
+	} {
+		l := testLog(Options{})
+		var queue []*Ticket
+		for word := range strings.FieldsSeq(proposed) {
+			c := Command{Kind: 1, Lane: uint64(word[0] - '0'), Head: []byte(word)}
+			if word != strings.ToLower(word) {
+				c.Body = make([]byte, l.opt.BundleBytes)
+			}
+			queue = append(queue, &Ticket{command: c})
+		}
+		bundles, _ := l.bundles(queue, 1)
+		var entries []string
+		for _, b := range bundles {
+			commands, err := b.payload.parse(nil, Place{})
+			must.OK(t, err)
+			var words []string
+			for i, c := range commands {
+				if words = append(words, string(c.Head)); !bytes.Equal(c.Head, b.tickets[i].command.Head) {
+					t.Errorf("%s: %s gets the result of %s", proposed, b.tickets[i].command.Head, c.Head)
+				}
+			}
+			entries = append(entries, strings.Join(words, " "))
+		}
+		if got := strings.Join(entries, " | "); got != want {
+			t.Errorf("%s is stored as %s, want %s", proposed, got, want)
+		}
 	}
 }

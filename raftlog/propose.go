@@ -1,8 +1,11 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/duolog/duolog/internal/crc32c"
@@ -15,6 +18,9 @@ type Ticket struct {
 	done    chan struct{}
 	result  any
 	err     error
+
+	then   func(stored bool) // see Then
+	second atomic.Bool       // Then or resolve has run: whichever comes second calls then
 
 	inbox  *inbox // where a lazy command may still lie
 	number uint64 // there; 0: it is not lazy
@@ -33,6 +39,15 @@ func (t *Ticket) Done() <-chan struct{} {
 		t.inbox.press(t.number)
 	}
 	return t.done
+}
+
+// Then calls f when the outcome is known, and says whether Wait will return no error. Only one may ask for it. f must not wait: it runs on the
+// caller's goroutine, or on one of the log's.
+func (t *Ticket) Then(f func(stored bool)) {
+	if t.then = f; t.second.Swap(true) {
+		f(t.err == nil)
+	}
+	t.Done()
 }
 
 // Refused is why the log has not taken the command up, right after Propose; nil if it has: then the command stands before all that are proposed
@@ -66,6 +81,9 @@ func (t *Ticket) resolve(result any, err error) {
 	t.result, t.err = result, err
 	t.command = Command{}
 	close(t.done)
+	if t.second.Swap(true) {
+		t.then(err == nil)
+	}
 }
 
 // cost is what a ticket takes of Options.ProposalBytes until it is done.
@@ -80,7 +98,7 @@ func failedTicket(err error) *Ticket {
 	return t
 }
 
-// Propose hands a command to the log. It never blocks; commands of one caller are stored in the order of its calls.
+// Propose hands a command to the log. It never blocks; commands of one caller are stored in the order of its calls, but see Command.Lane.
 // Errors come out of the ticket: ErrTooLarge, ErrFull (see WaitRoom), ErrNotLeader, ErrClosed, ErrFailed.
 func (l *Log) Propose(c Command) *Ticket {
 	if c.Kind == 0 || c.Kind >= firstOwnKind {
@@ -126,6 +144,7 @@ func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket
 	first, bytes, weight := 0, 0, 0 // of the small ones that share the next entry, up to the one that is looked at
 	flush := func(i int) {
 		if i > first {
+			sortLanes(queue[first:i])
 			out = append(out, pack(queue[first:i:i], bytes, now))
 			bytes, weight = 0, 0
 		}
@@ -152,4 +171,15 @@ func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket
 	}
 	flush(len(queue))
 	return out, nil
+}
+
+// sortLanes sorts the commands of one entry by their lanes. None passes a command without a lane, or one of its own.
+func sortLanes(tickets []*Ticket) {
+	first := 0
+	for i := 0; i <= len(tickets); i++ {
+		if i == len(tickets) || tickets[i].command.Lane == 0 {
+			slices.SortStableFunc(tickets[first:i], func(a, b *Ticket) int { return cmp.Compare(a.command.Lane, b.command.Lane) })
+			first = i + 1
+		}
+	}
 }

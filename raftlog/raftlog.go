@@ -47,6 +47,9 @@ type Command struct {
 	// a tick. It is taken beside Options.ProposalBytes: for the records of coordinators, which can't take back what they have decided and wait
 	// for room before that.
 	Lazy bool
+	// Lane, unless it is 0, says that the command's order matters only among those of the same lane and those without one. Within an entry each
+	// lane's commands are put side by side, so that its reader gets them with one read and nothing else.
+	Lane uint64
 }
 
 // Checked spares the log a look at most of a large body: CRC is the CRC-32C of all of it from byte From on. From 0 means that none is known.

@@ -2,6 +2,7 @@ package rocketcore
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -76,7 +77,7 @@ func (s *Store) pending(t *raftlog.Ticket, q message.Queue) *Pending {
 	return p
 }
 
-// Append hands a batch to the log. The order of calls is the order in the log. It returns at once, unless more is on its way
+// Append hands a batch to the log. The order of calls is the order in each queue. It returns at once, unless more is on its way
 // than Options.Log.ProposalBytes: then it holds the caller up, for Options.AppendWait at most, so that a connection that
 // calls it stops reading its socket.
 //
@@ -99,9 +100,16 @@ func (s *Store) Append(a Append) *Pending {
 	c := cmd.Propose()
 	if a.Verified.Asked > 0 {
 		c = state.Propose(&state.BeginTransaction{Verification: a.Verified, Append: cmd})
+	} else if !a.Batch.IsTransactional() {
+		c.Lane = laneOf(a.Queue)
 	}
 	c.Memory = a.Memory
 	return s.pending(s.propose(c), a.Queue)
+}
+
+// laneOf is never 0. Queues that share a lane lose nothing but their place side by side.
+func laneOf(q message.Queue) uint64 {
+	return 1<<63 | uint64(binary.LittleEndian.Uint32(q.Topic[:]))<<32 | uint64(uint32(q.Number))
 }
 
 // schedule hands batches with due times to the log.
@@ -237,6 +245,15 @@ func (p *Pending) Done() <-chan struct{} {
 		return notify.Over
 	}
 	return p.ticket.Done()
+}
+
+// Then calls f when the outcome is known, as raftlog.Ticket.Then does.
+func (p *Pending) Then(f func(stored bool)) {
+	if p.ticket == nil {
+		f(false)
+		return
+	}
+	p.ticket.Then(f)
 }
 
 // Times tell where the time of a stored append went: until the log took it up, and from then on. They are known after Wait.

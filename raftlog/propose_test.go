@@ -1,0 +1,36 @@
+package raftlog
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/vfs"
+)
+
+// Then is told once, whether it is asked for before or after the outcome, and counts as waiting for a lazy command.
+func TestThen(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l, err := Open(loneConfig(vfs.NewMemory(), newListMachine()))
+		must.OK(t, err)
+		defer closeLog(t, l)
+		mustPropose(t, l, set("first", "1"))
+		lazy := set("lazy", "1")
+		lazy.Lazy = true
+		for name, c := range map[string]struct {
+			command Command
+			stored  bool
+		}{"after": {set("a", "1"), true}, "before": {lazy, true}, "refused": {Command{}, false}} {
+			var told []bool
+			ticket := l.Propose(c.command)
+			synctest.Wait()
+			ticket.Then(func(stored bool) { told = append(told, stored) })
+			synctest.Wait()
+			if !slices.Equal(told, []bool{c.stored}) {
+				t.Errorf("%s: told %v, want %v once", name, told, c.stored)
+			}
+		}
+	})
+}
