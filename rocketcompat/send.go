@@ -27,7 +27,7 @@ func send(r *request) remoting.Answer {
 	}
 	r.hearAsker(s)
 	sending := r.front.StartSend(s)
-	return remoting.Deferred(func(ctx context.Context) *remoting.Command {
+	answer := remoting.Deferred(func(ctx context.Context) *remoting.Command {
 		sent, err := sending.Wait(ctx)
 		if err != nil {
 			return r.failure(err)
@@ -35,6 +35,10 @@ func send(r *request) remoting.Answer {
 		r.Appended(sent.Append)
 		return r.sent(sent)
 	}).ReuseRequest()
+	if sending.pending != nil {
+		return answer.After(sending.pending)
+	}
+	return answer
 }
 
 func (r *request) decodeSend() (*Send, error) {

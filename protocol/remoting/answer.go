@@ -22,6 +22,11 @@ type Request struct {
 	Conn  *Conn
 	began time.Time
 
+	// While the answer is waited for.
+	answer Answer
+	frame  wire.Frame
+	made   bool // answer.wait has returned
+
 	wire.Spending // where its time went; handlers add what they know
 }
 
@@ -29,6 +34,7 @@ type Request struct {
 type Answer struct {
 	now   *Command
 	wait  func(ctx context.Context) *Command
+	event Event // what wait waits for, if that is known
 	held  bool
 	reuse bool
 }
@@ -39,6 +45,12 @@ func Reply(c *Command) Answer { return Answer{now: c} }
 // Deferred is an answer that needs waiting for. f runs on a goroutine of its own; its context ends when the connection
 // does, after which the command it returns is dropped. If it returns nil there is no answer.
 func Deferred(f func(ctx context.Context) *Command) Answer { return Answer{wait: f} }
+
+// After says what a Deferred answer waits for, so that no goroutine has to. Its function is called when that has happened, or the connection has ended.
+func (a Answer) After(e Event) Answer {
+	a.event = e
+	return a
+}
 
 // ReuseRequest says that nothing keeps the request's Body or Fields once the answer is made, so that their memory can be used again.
 func (a Answer) ReuseRequest() Answer {
@@ -53,7 +65,7 @@ func Hold(f func(ctx context.Context) *Command) Answer { return Answer{wait: f, 
 // Then does something before an answer leaves, and may wait. It needs nothing of the request's frame.
 func (a Answer) Then(do func(ctx context.Context, c *Command)) Answer {
 	before := a
-	a.now = nil
+	a.now, a.event = nil, nil
 	a.wait = func(ctx context.Context) *Command {
 		c := before.Await(ctx)
 		do(ctx, c)

@@ -28,7 +28,8 @@ type Conn struct {
 	encoding atomic.Uint32  // in which the client last wrote
 	opaque   atomic.Int32   // number of this side's last request
 
-	freed chan struct{} // has an element after a request ended, for the reader, which may wait for room
+	awaited awaited
+	freed   chan struct{} // has an element after a request ended, for the reader, which may wait for room
 
 	mu       sync.Mutex
 	requests int   // unanswered, without held pulls
@@ -74,17 +75,25 @@ func (c *Conn) hasRoom() bool {
 	return c.requests < o.MaxRequests && c.bytes < o.MaxRequestBytes
 }
 
-func (c *Conn) begin(bytes int64) {
+// begin counts a request whose answer is waited for, until end.
+func (c *Conn) begin(r *Request) {
+	c.running.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.requests++
-	c.bytes += bytes
+	c.bytes += int64(len(r.frame.Bytes))
 }
 
-func (c *Conn) end(bytes int64) {
+func (c *Conn) end(r *Request) {
+	defer c.running.Done()
+	if r.made && r.answer.reuse {
+		r.releaseFields()
+		r.frame.Memory().Release()
+	}
+	r.frame.Release()
 	c.mu.Lock()
 	c.requests--
-	c.bytes -= bytes
+	c.bytes -= int64(len(r.frame.Bytes))
 	c.mu.Unlock()
 	select {
 	case c.freed <- struct{}{}:

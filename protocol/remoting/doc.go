@@ -9,7 +9,8 @@
 //   - connections: requests may overtake each other, and the server may send requests of its own.
 //
 // A wire.Listener accepts a connection and gives it to a Server. One goroutine reads frames, decodes them and starts each request in the order of
-// arrival. An answer is written as soon as it is ready, whichever request it belongs to. When the connection ends, for whatever reason, the contexts
+// arrival. An answer is written as soon as it is ready, whichever request it belongs to; those that one Event makes ready
+// share a goroutine and a write. When the connection ends, for whatever reason, the contexts
 // of its requests end, and the handler is told once.
 //
 // Use:

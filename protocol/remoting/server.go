@@ -44,7 +44,9 @@ func (s *Server) Serve(w *wire.Conn) error {
 	if !errors.Is(err, wire.ErrDraining) {
 		cancel() // nobody is left to read the answers
 	}
+	stop := context.AfterFunc(ctx, c.giveUp)
 	c.running.Wait()
+	stop()
 	cancel()
 	c.endCalls()
 	s.handler.Closed(c)
@@ -84,33 +86,35 @@ func (c *Conn) read() error {
 
 // start gives a request to the handler and answers it.
 func (c *Conn) start(r *Request, frame wire.Frame) error {
-	answer := c.server.handler.Handle(r)
+	r.answer = c.server.handler.Handle(r)
 	switch {
-	case answer.wait == nil:
-		err := c.reply(r, answer.now)
+	case r.answer.wait == nil:
+		err := c.send(c.served(r, r.answer.now))
 		frame.Release()
 		return err
-	case answer.held:
+	case r.answer.held:
 		frame.Release()
-		return c.hold(r, answer.wait)
+		return c.hold(r)
 	}
-	size := int64(len(frame.Bytes))
-	c.begin(size)
-	c.running.Add(1)
-	c.wire.Go(func() {
-		defer c.running.Done()
-		defer c.end(size)
-		defer frame.Release()
-		if c.finish(r, answer.wait) && answer.reuse {
-			r.releaseFields()
-			frame.Memory().Release()
-		}
-	})
+	r.frame = frame
+	if c.begin(r); r.answer.event != nil {
+		c.await(r)
+	} else {
+		c.answerAlone(r)
+	}
 	return nil
 }
 
+// answerAlone gives a request a goroutine to wait on.
+func (c *Conn) answerAlone(r *Request) {
+	c.wire.Go(func() {
+		defer c.end(r)
+		c.finish(r)
+	})
+}
+
 // hold answers a pull later, unless too many are held already.
-func (c *Conn) hold(r *Request, f func(context.Context) *Command) error {
+func (c *Conn) hold(r *Request) error {
 	s := c.server
 	mine, all := c.held.Add(1), s.held.Add(1)
 	leave := func() {
@@ -119,20 +123,27 @@ func (c *Conn) hold(r *Request, f func(context.Context) *Command) error {
 	}
 	if mine > int64(s.opts.MaxHeld) || all > int64(s.opts.MaxHeldTotal) {
 		leave()
-		return c.reply(r, r.Answer(SystemBusy, fmt.Sprintf("%d long polls wait on this connection and %d on this listener; "+
-			"limits %d and %d", mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal)))
+		return c.send(c.served(r, r.Answer(SystemBusy, fmt.Sprintf("%d long polls wait on this connection and %d on this listener; "+
+			"limits %d and %d", mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal))))
 	}
 	c.running.Add(1)
 	c.wire.Go(func() {
 		defer c.running.Done()
 		defer leave()
-		c.finish(r, f)
+		c.finish(r)
 	})
 	return nil
 }
 
-// finish waits for an answer, which f returns, and sends it. A panic ends this connection and no other.
-func (c *Conn) finish(r *Request, f func(context.Context) *Command) (returned bool) {
+// finish waits for an answer and sends it.
+func (c *Conn) finish(r *Request) {
+	if err := c.send(c.outcome(r)); err != nil {
+		c.wire.Close(err)
+	}
+}
+
+// outcome waits for a request's answer; nil if none is to be sent. A panic ends this connection and no other.
+func (c *Conn) outcome(r *Request) *Command {
 	defer func() {
 		if p := recover(); p != nil {
 			c.server.log.Error("request panicked", "code", RequestCode(r.Code), "client", c.Remote(), "panic", p,
@@ -140,25 +151,29 @@ func (c *Conn) finish(r *Request, f func(context.Context) *Command) (returned bo
 			c.wire.Close(fmt.Errorf("remoting: panic: %v", p))
 		}
 	}()
-	answer := f(c.ctx)
-	returned = true
-	if c.ctx.Err() != nil {
-		return
+	answer := r.answer.wait(c.ctx)
+	if r.made = true; c.ctx.Err() != nil {
+		return nil
 	}
-	if err := c.reply(r, answer); err != nil {
-		c.wire.Close(err)
-	}
-	return
+	return c.served(r, answer)
 }
 
-// reply sends an answer, unless there is none or none is wanted.
-func (c *Conn) reply(r *Request, answer *Command) error {
+// served counts a request, and returns its answer if one is wanted.
+func (c *Conn) served(r *Request, answer *Command) *Command {
 	took := time.Since(r.began)
 	c.server.counts.of(RequestCode(r.Code)).done(took)
 	if c.server.slow.Is(took, r.Asked) {
 		c.server.slow.Look(&wire.Served{Name: RequestCode(r.Code).String(), Client: c.Remote(), Took: took, Spending: r.Spending})
 	}
-	if answer == nil || r.IsOneWay() {
+	if r.IsOneWay() {
+		return nil
+	}
+	return answer
+}
+
+// send sends an answer, unless there is none.
+func (c *Conn) send(answer *Command) error {
+	if answer == nil {
 		return nil
 	}
 	head, err := AppendFrame(nil, answer)
