@@ -1,6 +1,9 @@
 package index
 
-import "sort"
+import (
+	"sort"
+	"sync"
+)
 
 // Leaf is the index of one segment, wherever it is at the moment: in memory, in its sidecar, or nowhere, so that it is made
 // again by the first that needs it. It stays valid while the segment does.
@@ -43,9 +46,10 @@ func (l Leaf) Entries(r Run, i int, dst []Entry) (n int, err error) {
 
 // EachEntry visits a run's entries from the i-th on until visit returns false. The run must come from this leaf.
 func (l Leaf) EachEntry(r Run, i int, visit func(*Entry) bool) error {
-	var part [entriesPart]Entry
-	for {
-		n, err := l.Entries(r, i, part[:])
+	memory := parts.Get().(*[entriesPart]Entry)
+	defer parts.Put(memory)
+	for part := memory[:firstPart]; ; part = memory[:min(4*len(part), entriesPart)] {
+		n, err := l.Entries(r, i, part)
 		if err != nil {
 			return err
 		}
@@ -60,8 +64,10 @@ func (l Leaf) EachEntry(r Run, i int, visit func(*Entry) bool) error {
 	}
 }
 
-// entriesPart is how many entries are copied in one go.
-const entriesPart = 64
+// Entries are copied in parts, which grow: many readers want one or two.
+const firstPart, entriesPart = 8, 64
+
+var parts = sync.Pool{New: func() any { return new([entriesPart]Entry) }}
 
 // TimeOf returns the log time of the entry at index, which must be one of this leaf's, and the index up to which,
 // exclusive, it stays the same.
@@ -93,21 +99,23 @@ func (l Leaf) SearchOffset(r Run, offset int64) (int, error) {
 	if offset <= r.Base {
 		return 0, nil
 	}
-	return l.search(r, func(e *Entry) bool { return e.End() > offset })
+	// The batches of a queue mostly have about as many records each.
+	guess := float64(offset-r.Base) / float64(max(r.End-r.Base, 1)) * float64(r.Count)
+	return l.search(r, int(min(guess, float64(r.Count))), func(e *Entry) bool { return e.End() > offset })
 }
 
 // SearchPosition returns the number of the run's first entry at or behind an entry of the log and an ordinal in it.
 func (l Leaf) SearchPosition(r Run, index uint64, ordinal int) (int, error) {
-	return l.search(r, func(e *Entry) bool {
+	return l.search(r, r.Count/2, func(e *Entry) bool {
 		return e.Index > index || e.Index == index && e.Ordinal+e.Count > ordinal
 	})
 }
 
-// search is a binary search among a run's entries; r.Count if none is beyond.
-func (l Leaf) search(r Run, beyond func(*Entry) bool) (int, error) {
+// search finds the first of a run's entries that is beyond; r.Count if none is.
+func (l Leaf) search(r Run, guess int, beyond func(*Entry) bool) (int, error) {
 	var failed error
 	var probe [1]Entry
-	i := sort.Search(r.Count, func(i int) bool {
+	i := searchFrom(r.Count, guess, func(i int) bool {
 		n, err := l.Entries(r, i, probe[:])
 		if err != nil || n == 0 {
 			failed = err
@@ -116,6 +124,19 @@ func (l Leaf) search(r Run, beyond func(*Entry) bool) (int, error) {
 		return beyond(&probe[0])
 	})
 	return i, failed
+}
+
+// searchFrom is sort.Search in steps that double from a guess on: two looks if that is right, twice as many as sort.Search at worst.
+func searchFrom(n, guess int, beyond func(int) bool) int {
+	low, high := 0, n // the answer is one of them, or between
+	for at, step := min(guess, n-1), 1; low <= at && at < high; step *= 2 {
+		if beyond(at) {
+			high, at = at, at-step
+		} else {
+			low, at = at+1, at+step
+		}
+	}
+	return low + sort.Search(high-low, func(i int) bool { return beyond(low + i) })
 }
 
 // Runs walks the runs of a segment's sidecar in order of queues, until visit says stop.
