@@ -31,6 +31,14 @@ type corked struct {
 // expect says how many bytes of a frame are still to come.
 func (c *corked) expect(bytes int) { c.expected = bytes }
 
+// buffered is how many bytes were read ahead.
+func (c *corked) buffered() int {
+	if c.ahead == nil {
+		return 0
+	}
+	return c.ahead.Buffered()
+}
+
 func (c *corked) Read(p []byte) (int, error) {
 	if c.ahead == nil {
 		if c.expected < chunkBytes {

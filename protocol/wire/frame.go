@@ -202,13 +202,27 @@ func grown(have, size int) int {
 // fillBody fills body from place from on: first out of the read-ahead, then from the socket.
 func (c *Conn) fillBody(body []byte, from int) error {
 	from += c.in.take(body[from:])
-	for from < len(body) {
-		n, err := c.readInto(body[from:])
-		if from += n; err != nil && from < len(body) {
-			return c.midFrame(err)
+	var err error
+	if c.inBulk(len(body) - from) {
+		end := c.beginBulk()
+		from, err = c.readWhile(body, from, c.inBulk)
+		if end(); err != nil {
+			return err
 		}
 	}
-	return nil
+	_, err = c.readWhile(body, from, func(lacking int) bool { return lacking > 0 })
+	return err
+}
+
+// readWhile fills body from place from on as long as more says so, and returns how far it is filled.
+func (c *Conn) readWhile(body []byte, from int, more func(lacking int) bool) (int, error) {
+	for more(len(body) - from) {
+		n, err := c.readInto(body[from:])
+		if from += n; err != nil && from < len(body) {
+			return from, c.midFrame(err)
+		}
+	}
+	return from, nil
 }
 
 // readInto reads into the rest of a frame: chunkBytes at least, if that is so large, and all that has come. The read-ahead is empty.

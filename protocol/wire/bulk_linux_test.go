@@ -1,0 +1,42 @@
+package wire
+
+import (
+	"bytes"
+	"crypto/tls"
+	"syscall"
+	"testing"
+
+	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/must"
+)
+
+// markOf is from how many bytes on the connection's reader is woken.
+func markOf(t *testing.T, c *Conn) (mark int) {
+	raw, err := c.socket.(syscall.Conn).SyscallConn()
+	must.OK(t, err)
+	must.OK(t, raw.Control(func(fd uintptr) { mark, err = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT) }))
+	must.OK(t, err)
+	return mark
+}
+
+// The mark is raised for a large frame alone: else the small one behind it would never be read. A client that stalls gets it lowered, too.
+func TestBulkEnds(t *testing.T) {
+	one, conns := show(t, found(t), "node"), make(chan *Conn, 1)
+	d := open(t, Options{TLS: one.server(tls.NoClientCert), MaxQueuedBytes: 1 << 30}, func(c *Conn) error {
+		end := c.beginBulk()
+		defer end()
+		conns <- c
+		return echo(c)
+	})
+	c, err := dialTLS(t, d, &tls.Config{RootCAs: one.roots})
+	must.OK(t, err)
+	served := <-conns
+	bubble.Eventually(t, func() bool { return markOf(t, served) == 1 })
+	for _, size := range []int{1, 4 << 20, 1, 2*chunkBytes + bulkBytes + bulkMargin} {
+		body := bytes.Repeat([]byte{7}, size)
+		mustWrite(t, c, frame(body))
+		if got := mustRead(t, c, size+4); !bytes.Equal(got[4:], body) || markOf(t, served) != 1 {
+			t.Fatalf("size %d: the body differs, or the mark stays at %d", size, markOf(t, served))
+		}
+	}
+}
