@@ -50,6 +50,7 @@ type fetch struct {
 	parts    []fetching // in the order in which they are read
 	bytes    int        // of the batches found
 	urgent   bool       // a partition has something to tell at once
+	answered bool       // it has run to its end
 	reserved int64      // bytes taken from Front.fetchMemory
 	hints    leaderHints
 	notify   notify.Signal // partitions with new records
@@ -120,7 +121,7 @@ func (f *Front) fetch(r *kafka.Request) kafka.Reply {
 		}
 		r.Asked = x.waited
 		x.delivered()
-		x.readAhead()
+		x.answered = true
 		return x, nil
 	})
 }
@@ -394,6 +395,9 @@ func (x *fetch) drop() {
 
 // Release ends the fetch: its answer has left, or never will.
 func (x *fetch) Release() {
+	if x.answered {
+		x.readAhead()
+	}
 	x.drop()
 	fetches := x.front.fetches
 	clear(x.parts)

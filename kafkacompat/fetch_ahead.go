@@ -51,7 +51,7 @@ func newReadsAhead(bytes int64, r *metrics.Registry) *readsAhead {
 	return &readsAhead{used: reads.With("used"), wasted: reads.With("wasted"), kept: aheadKept, free: int(bytes), reads: map[aheadKey]*readAhead{}}
 }
 
-// readAhead begins to read on in the partitions of which as much again is left.
+// readAhead begins to read on in the partitions of which as much again is left. It follows the answer's write: before, it would take the processors from that.
 func (x *fetch) readAhead() {
 	for i := range x.parts {
 		p := &x.parts[i]
@@ -60,6 +60,7 @@ func (x *fetch) readAhead() {
 			end = p.stable
 		}
 		if next := p.found.Next; p.bytes >= aheadFrom && len(p.found.Batches) > 0 && p.place.groups == nil && end-next >= next-p.from {
+			p.found.Release() // its memory serves the next read
 			x.front.ahead.begin(aheadKey{p.place.store, p.place.queue, next, x.isolation}, min(p.max, x.maxBytes))
 		}
 	}
@@ -81,6 +82,7 @@ func (a *readsAhead) begin(key aheadKey, limit int) {
 	})
 	a.running.Go(func() {
 		defer close(r.done)
+		defer func() { _ = recover() }() // the fetch then reads for itself, where a panic is logged and ends one connection
 		if found, err := key.store.Read(key.queue, key.from, rocketcore.ReadOptions{MaxBytes: limit, Isolation: key.isolation}); err == nil {
 			r.found = found
 		}

@@ -53,6 +53,7 @@ func (b *backlog) fetch(t *testing.T, from int64, bytes int32) string {
 	req := fetchRequest(b.topic, 0, from, 0)
 	req.Topics[0].Partitions[0].PartitionMaxBytes = bytes
 	got := fetchOne(t, b.c, 12, req)
+	ask(t, b.c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse()) // answers leave in order: the fetch has ended
 	return fmt.Sprintf("error %d, %v of %d to %d", got.ErrorCode, offsets(t, got.RecordBatches), got.LogStartOffset, got.HighWatermark)
 }
 
