@@ -179,13 +179,14 @@ func TestTheRingServesWhoKeepsUp(t *testing.T) {
 func TestWithoutDirectWrites(t *testing.T) {
 	broken := errors.New("input/output error")
 	for _, c := range []struct {
-		fs   directFS
-		want error
+		fs    directFS
+		want  error
+		again bool // direct writes are tried later
 	}{
-		{directFS{opening: errors.ErrUnsupported}, nil},
-		{directFS{opening: errors.New("too many open files")}, nil},
-		{directFS{writing: errors.ErrUnsupported}, nil},
-		{directFS{writing: broken}, broken},
+		{directFS{opening: errors.ErrUnsupported}, nil, false},
+		{directFS{opening: errors.New("too many open files")}, nil, true},
+		{directFS{writing: errors.ErrUnsupported}, nil, false},
+		{directFS{writing: broken}, broken, false},
 	} {
 		c.fs.FS = vfs.NewMemory()
 		o := testOptions(&c.fs)
@@ -198,6 +199,9 @@ func TestWithoutDirectWrites(t *testing.T) {
 			t.Errorf("%+v: %v, want %v", c.fs, err, c.want)
 		} else if err == nil {
 			mustHold(t, l, want)
+			if again := l.direct.fs != nil; again != c.again || again && l.wantsDirect(1<<20) {
+				t.Errorf("%+v: direct writes are tried again: %v, want %v and not at once", c.fs, again, c.again)
+			}
 		}
 		if l.Abandon(); c.fs.rings != 0 {
 			t.Errorf("%+v: the ring is kept", c.fs)

@@ -35,7 +35,7 @@ func (t *traffic) write(now time.Time, bytes int64) bool {
 	if took := now.Sub(t.began); took >= trafficWindow || took < 0 {
 		fast := took > 0 && float64(t.bytes) >= directRate*took.Seconds()
 		if lagging := t.lagging.Swap(0); fast && lagging > t.bytes/laggingShare {
-			t.paused = now.Add(laggingPause)
+			t.pause(now)
 		}
 		paused := now.Before(t.paused) && t.paused.Sub(now) <= laggingPause // else the clock was set back
 		t.direct = fast && !paused && t.bytes >= t.writes*directWrite
@@ -45,3 +45,6 @@ func (t *traffic) write(now time.Time, bytes int64) bool {
 	t.writes++
 	return t.direct
 }
+
+// pause leaves everything to the page cache for laggingPause.
+func (t *traffic) pause(now time.Time) { t.paused, t.direct = now.Add(laggingPause), false }

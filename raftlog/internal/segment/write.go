@@ -11,8 +11,7 @@ func (l *Log) write(pieces [][]byte, end int64) error {
 		if err == nil || began && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
-		l.o.Logger.Info("the log is written through the page cache alone", "dir", l.o.Dir, "reason", err)
-		l.direct.fs = nil
+		l.leaveDirect(err)
 	}
 	if l.direct.on() {
 		l.direct.stop()
@@ -20,6 +19,17 @@ func (l *Log) write(pieces [][]byte, end int64) error {
 	}
 	_, err := t.file.WriteVAt(pieces, t.seg.end)
 	return err
+}
+
+// leaveDirect goes back to the page cache: for good where the system has no direct writes, and for a while where it lacks memory or files.
+func (l *Log) leaveDirect(cause error) {
+	if errors.Is(cause, errors.ErrUnsupported) {
+		l.o.Logger.Info("the log is written through the page cache alone", "dir", l.o.Dir, "reason", cause)
+		l.direct.fs = nil
+		return
+	}
+	l.o.Logger.Info("the log is written through the page cache for now", "dir", l.o.Dir, "reason", cause)
+	l.traffic.pause(l.o.Now())
 }
 
 func (l *Log) wantsDirect(bytes int64) bool {
