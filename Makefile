@@ -174,8 +174,8 @@ bench: build ## speed, restart and memory, measured in one run (the temporary di
 	$(GO) test ./raftlog -run '^$$' -bench GroupCommit -benchtime 1x
 	$(GO) run ./test/lab bench -binary $(BIN) $(BENCHFLAGS)
 
-bench-rocketmq: build ## RocketMQ's own benchmark programs drive us and Apache RocketMQ in turns; part of make bench
-	$(GO) run ./test/lab bench -binary $(BIN) -only apache $(BENCHFLAGS)
+bench-rocketmq: build ## RocketMQ's own benchmark programs drive us and Apache RocketMQ in turns; part of make bench-peers
+	$(GO) run ./test/lab versus -binary $(BIN) -only java $(PEERSFLAGS)
 
 clean: ## remove what was built
 	rm -rf bin

@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/test/lab/differential"
 	"github.com/duolog/duolog/test/lab/docker"
 	"github.com/duolog/duolog/test/lab/filtering"
+	"github.com/duolog/duolog/test/lab/nullbroker"
 	"github.com/duolog/duolog/test/lab/readme"
 	"github.com/duolog/duolog/test/lab/suites"
 )
@@ -28,6 +29,7 @@ var commands = []struct {
 }{
 	{"bench", "measure a node, or two binaries in turns", bench.Run},
 	{"versus", "measure Apache Kafka, Apache RocketMQ and us under the same loads", bench.Versus},
+	{nullbroker.Command, "a broker that keeps nothing: the limit of a benchmark's client", nullbroker.Run},
 	{"compaction", "Apache Kafka and we compact the same records", bench.Compaction},
 	{"soak", "mixed load for an hour; memory, goroutines and disk must stay flat", runSoak},
 	{"starts", "start an empty node again and again", runStarts},

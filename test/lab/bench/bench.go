@@ -22,7 +22,6 @@ type settings struct {
 	binary    string
 	generator string // binary if it is empty
 	dir       string
-	cache     string
 	duration  time.Duration
 	rounds    int
 	only      string
@@ -35,6 +34,7 @@ type settings struct {
 	profile string
 
 	// Of Versus alone.
+	cache    string
 	document string
 	home     *clients.Home
 }
@@ -44,7 +44,6 @@ func (s *settings) flags(name string) *flag.FlagSet {
 	f := flag.NewFlagSet(name, flag.ExitOnError)
 	f.StringVar(&s.binary, "binary", "bin/duolog", "the node's binary, and the generator")
 	f.StringVar(&s.dir, "dir", "", "where the data directories are made; must lie on a real disk (default: the system's temporary directory)")
-	f.StringVar(&s.cache, "cache", ".cache/conformance", "where Apache Kafka and Apache RocketMQ are installed")
 	return f
 }
 
@@ -95,7 +94,7 @@ func measurements() []measurement {
 		all = append(all, measurement{c.name, func(ctx context.Context, s settings) error { return s.measureCourse(ctx, c) }})
 	}
 	return append(all, measurement{"allocations", measureAllocations}, measurement{"queues", measureQueues}, measurement{"restart", measureRestart},
-		measurement{"find", measureFind}, measurement{"apache", measureApache})
+		measurement{"find", measureFind})
 }
 
 func measurementNames() string {

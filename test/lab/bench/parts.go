@@ -69,8 +69,8 @@ func raw(l load) load {
 // Loads that write in bulk come before those that need a topic filled.
 var parts = []part{
 	{
-		name: "kafka", title: "Kafka's protocol", pairs: promises,
-		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync},
+		name: "kafka", title: "Kafka's protocol", pairs: slices.Concat(promises, []pair{limit(4)}),
+		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync, null},
 		loads: []load{
 			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany), raw(produceSmall),
 			consume, raw(consume), consumeCold,
@@ -79,8 +79,8 @@ var parts = []part{
 	{
 		name: "tls", title: "TLS and permissions",
 		method:  "Clients show a certificate, and one of 1,000 rules allows each request.",
-		servers: []contender{{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()}, {ours + ", open", ourNodes(1)}},
-		pairs:   slices.Concat([]pair{{"duolog secured against open", 2, 3}}, defaults),
+		servers: []contender{{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()}, {ours + ", open", ourNodes(1)}, securedNull},
+		pairs:   slices.Concat([]pair{{"duolog secured against open", 2, 3}}, defaults, []pair{limit(4)}),
 		loads:   []load{produceOne, raw(produceOne), consume},
 	},
 	{
@@ -102,8 +102,8 @@ var parts = []part{
 		},
 	},
 	{
-		name: "rocketmq", title: "RocketMQ's protocol", pairs: promises,
-		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync},
+		name: "rocketmq", title: "RocketMQ's protocol", pairs: slices.Concat(promises, []pair{limit(4)}),
+		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync, null},
 		loads: []load{
 			{name: "send 1000 B, 64 threads that wait", args: words("produce -p rocketmq"), warm: true},
 			{name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"), half: true},

@@ -25,31 +25,35 @@ var rawQueueLoad = words("--raw --batch 4200 --request 42000")
 
 // crowd is what many queues cost.
 type crowd struct {
-	loads, raw []measured // by queueCounts
-	idle       float64    // of a core, with all of them
+	loads, raw [][][]measured // by server (ours, the null broker), queueCounts and round
+	idle       float64        // of a core, with all of them
 	restart    time.Duration
 	rss        int64 // after the restart
 }
 
-// overQueues lets the same load over few and over many queues of a node take turns, and returns the medians.
-func (s settings) overQueues(ctx context.Context, n *node.Node, counts []int, load []string) ([]measured, error) {
-	v := serverOf(n)
-	runs := make([][]measured, len(counts))
+// overQueues lets the same load over few and over many queues take turns, and returns the runs by server, count and round.
+func (s settings) overQueues(ctx context.Context, servers []*server, counts []int, load []string) ([][][]measured, error) {
+	runs := make([][][]measured, len(servers))
+	for j := range runs {
+		runs[j] = make([][]measured, len(counts))
+	}
 	for range s.rounds {
-		for i, count := range counts {
-			if err := warmMemory(); err != nil {
-				return nil, err
+		for j, v := range servers {
+			for i, count := range counts {
+				if err := warmMemory(); err != nil {
+					return nil, err
+				}
+				m, err := s.bench(ctx, v, append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
+					"--partitions", fmt.Sprint(min(count, topicQueues)), "--time", s.duration.String()}, load...)...)
+				if err != nil {
+					return nil, err
+				}
+				m.log(fmt.Sprint(count, " queues"), v)
+				runs[j][i] = append(runs[j][i], m)
 			}
-			m, err := s.bench(ctx, v, append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
-				"--partitions", fmt.Sprint(min(count, topicQueues)), "--time", s.duration.String()}, load...)...)
-			if err != nil {
-				return nil, err
-			}
-			fmt.Printf("%s   %7d queues %48s %9.0f records/s\n", time.Now().Format("15:04:05"), count, "", m.PerSecond)
-			runs[i] = append(runs[i], m)
 		}
 	}
-	return medians(runs), nil
+	return runs, nil
 }
 
 // queueTurns are how often the loads of measureQueues take turns, so that the machine's moods hit all.
@@ -63,10 +67,11 @@ func measureQueues(ctx context.Context, s settings) error {
 			load   []string
 			remark string
 		}{{queueLoad, "requests of 1 MiB at most"}, {queueLoad[:2], "requests as large as the client likes"}} {
-			loads, err := s.overQueues(ctx, n, queueCounts[:2], requests.load)
+			runs, err := s.overQueues(ctx, []*server{serverOf(n)}, queueCounts[:2], requests.load)
 			if err != nil {
 				return err
 			}
+			loads := medians(runs[0])
 			for i, m := range loads {
 				m.print(fmt.Sprintf("1 KB records over %d queues, 64 in a batch", queueCounts[i]))
 			}
@@ -87,11 +92,17 @@ func (s settings) manyQueues(ctx context.Context) (c crowd, err error) {
 		return c, err
 	}
 	defer func() { err = errors.Join(err, n.Stop()) }()
-	if c.loads, err = s.overQueues(ctx, n, queueCounts, queueLoad); err != nil {
+	limit, err := startNull(ctx)
+	if err != nil {
+		return c, err
+	}
+	defer func() { err = errors.Join(err, limit.stop()) }()
+	servers := []*server{serverOf(n), limit}
+	if c.loads, err = s.overQueues(ctx, servers, queueCounts, queueLoad); err != nil {
 		return c, err
 	}
 	s.duration *= 2
-	if c.raw, err = s.overQueues(ctx, n, queueCounts, rawQueueLoad); err != nil {
+	if c.raw, err = s.overQueues(ctx, servers, queueCounts, rawQueueLoad); err != nil {
 		return c, err
 	}
 	const rest, alone = 5 * time.Second, 10 * time.Second

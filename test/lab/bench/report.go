@@ -41,6 +41,9 @@ func (m *measured) figure() float64 {
 func medians(rows [][]measured) []measured {
 	picked := make([]measured, len(rows))
 	for i, runs := range rows {
+		if len(runs) == 0 {
+			continue
+		}
 		sorted := slices.SortedFunc(slices.Values(runs), func(a, b measured) int { return cmp.Compare(a.figure(), b.figure()) })
 		picked[i] = sorted[len(runs)/2]
 	}
@@ -101,7 +104,7 @@ func (t *table) writeRatios(b *strings.Builder) {
 }
 
 func (t *table) writeFigures(b *strings.Builder) {
-	b.WriteString("| load, and arguments of `duolog bench` |")
+	b.WriteString("| load, and its client's arguments |")
 	for _, v := range t.servers {
 		fmt.Fprintf(b, " %s |", v.name)
 	}
@@ -127,6 +130,9 @@ func (t *table) writeFigures(b *strings.Builder) {
 
 // against compares two servers round by round: the median ratio, its range, and the median ratio of the CPU for a record.
 func against(own, other []measured) string {
+	if len(own) == 0 {
+		return "–"
+	}
 	var figures, cpus []float64
 	for i := range own {
 		figures = append(figures, own[i].figure()/other[i].figure())
@@ -141,6 +147,9 @@ func against(own, other []measured) string {
 
 // cell is what one server did: rate or latency, and its CPU for a record.
 func (m *measured) cell() string {
+	if m.What == "" {
+		return "–"
+	}
 	if n := float64(m.Transactions); n > 0 {
 		return fmt.Sprintf("%s transactions/s, %.2f ms; p99 of a commit %.1f ms", short(n/m.Seconds), 1000*m.cpu.Seconds()/n, m.Latency.P99)
 	}
@@ -177,15 +186,26 @@ func short(n float64) string {
 
 func (c *crowd) markdown() string {
 	var b strings.Builder
-	b.WriteString("### Many queues on one node of ours\n\n| measurement | result |\n|---|---|\n")
-	for i, m := range c.loads {
-		fmt.Fprintf(&b, "| produce 1000 B, 64 in a batch, 1 MiB in a request, over %d queues | %s; client's limit %s |\n", queueCounts[i], m.cell(), m.clientLimit())
+	b.WriteString("### Many queues on one node\n\n| load | duolog | against 10 queues | null broker | against 10 queues |\n|---|---|---|---|---|\n")
+	for _, l := range []struct {
+		name string
+		runs [][][]measured
+	}{{"produce 1000 B, 64 in a batch, 1 MiB in a request", c.loads}, {"raw: 4 in a batch, 10 batches in a request", c.raw}} {
+		for i, count := range queueCounts {
+			fmt.Fprintf(&b, "| %s, over %d queues |", l.name, count)
+			for _, runs := range l.runs {
+				ratio := "–"
+				if i > 0 {
+					ratio = against(runs[i], runs[0])
+				}
+				fmt.Fprintf(&b, " %s | %s |", medians(runs)[i].cell(), ratio)
+			}
+			b.WriteString("\n")
+		}
 	}
-	for i, m := range c.raw {
-		fmt.Fprintf(&b, "| raw: 4 in a batch, 10 batches in a request, over %d queues | %s; client's limit %s |\n", queueCounts[i], m.cell(), m.clientLimit())
-	}
-	fmt.Fprintf(&b, "| CPU of the idle node with all of them | %.1f %% of a core |\n", 100*c.idle)
-	fmt.Fprintf(&b, "| restart with all of them | %d ms, %d MiB |\n", c.restart.Milliseconds(), c.rss>>20)
+	b.WriteString("\n| with all of these queues | duolog |\n|---|---|\n")
+	fmt.Fprintf(&b, "| CPU of the idle node | %.1f %% of a core |\n", 100*c.idle)
+	fmt.Fprintf(&b, "| restart | %d ms, %d MiB |\n", c.restart.Milliseconds(), c.rss>>20)
 	return b.String()
 }
 

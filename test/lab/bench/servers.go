@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -22,6 +23,7 @@ type server struct {
 	open                    string   // where kafka is secured: an address of Kafka's protocol that is not
 	flags                   []string // that the generator needs to connect
 	jvm                     bool
+	restless                bool   // it takes a tenth of a processor when idle
 	dir                     string // its files
 	pids                    []int  // of its nodes
 	stop                    func() error
@@ -49,6 +51,20 @@ func (v *server) resident() (sum int64, err error) {
 		sum += now
 	}
 	return sum, nil
+}
+
+// alone runs one server's turn while the restless ones among the others stand still.
+func (v *server) alone(all []*server, run func() (measured, error)) (m measured, err error) {
+	for _, other := range all {
+		if other == v || !other.restless {
+			continue
+		}
+		if err := syscall.Kill(other.pids[0], syscall.SIGSTOP); err != nil {
+			return m, err
+		}
+		defer func() { err = errors.Join(err, syscall.Kill(other.pids[0], syscall.SIGCONT)) }()
+	}
+	return run()
 }
 
 const ours = "duolog"

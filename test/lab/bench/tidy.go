@@ -27,6 +27,9 @@ const (
 // tidy deletes a server's topics, and waits until their files are gone. A run writes gigabytes. Were they kept, the disk would fill up, and later
 // runs would get blocks that a virtual disk has never stored, at a tenth of the speed.
 func (v *server) tidy(ctx context.Context) (err error) {
+	if v.name == nullName {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, tidyPatience)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(cmp.Or(v.open, v.kafka)))

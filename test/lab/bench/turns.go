@@ -15,26 +15,18 @@ import (
 // compare starts a part's servers and lets them take turns at every load.
 func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 	t = &table{part: p}
-	var servers []*server
-	for _, c := range p.servers {
-		v, failed := s.enter(ctx, c)
-		if failed != nil {
-			return nil, fmt.Errorf("%s: %w", c.name, failed)
-		}
-		defer func() { err = errors.Join(err, v.stop(), os.RemoveAll(v.dir)) }()
-		idle, failed := v.resident()
-		if failed != nil {
-			return nil, failed
-		}
-		servers, t.idle = append(servers, v), append(t.idle, idle)
+	servers, stop, err := s.enterAll(ctx, t)
+	if err != nil {
+		return nil, err
 	}
+	defer func() { err = errors.Join(err, stop()) }()
 	for i, l := range p.loads {
 		if err := s.prepare(ctx, servers, l); err != nil {
 			return nil, err
 		}
 		args := timed(l.args, s.duration)
 		if l.half {
-			most, err := s.most(ctx, servers, args, t.slowest(i-1))
+			most, err := s.most(ctx, servers, l, args, t.slowest(i-1))
 			if err != nil {
 				return nil, err
 			}
@@ -49,6 +41,30 @@ func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 	return t, nil
 }
 
+// enterAll starts a table's servers, and notes their memory. Stop ends them and removes their files.
+func (s settings) enterAll(ctx context.Context, t *table) (servers []*server, stop func() error, err error) {
+	var started []*server
+	stop = func() (err error) {
+		for _, v := range started {
+			err = errors.Join(err, v.stop(), os.RemoveAll(v.dir))
+		}
+		return err
+	}
+	for _, c := range t.servers {
+		v, err := s.enter(ctx, c)
+		if err != nil {
+			return nil, nil, errors.Join(fmt.Errorf("%s: %w", c.name, err), stop())
+		}
+		started = append(started, v)
+		idle, err := v.resident()
+		if err != nil {
+			return nil, nil, errors.Join(err, stop())
+		}
+		t.idle = append(t.idle, idle)
+	}
+	return started, stop, nil
+}
+
 // timed is a load's arguments with its time, if it takes one.
 func timed(args []string, d time.Duration) []string {
 	if args[0] == "consume" {
@@ -57,7 +73,7 @@ func timed(args []string, d time.Duration) []string {
 	return append(slices.Clone(args), "--time", d.String())
 }
 
-// takeTurns returns the runs by server and round. Each round begins with another server.
+// takeTurns returns the runs by server and round, and none of a server that can't run the load. Each round begins with another server.
 func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args []string) ([][]measured, error) {
 	runs := make([][]measured, len(servers))
 	if err := l.tidy(ctx, servers...); err != nil {
@@ -66,6 +82,9 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 	for round := range s.rounds {
 		for turn := range servers {
 			i := (turn + round) % len(servers)
+			if !servers[i].takes(&l) {
+				continue
+			}
 			if l.cold {
 				if err := node.DropCaches(servers[i].dir); err != nil {
 					return nil, err
@@ -77,7 +96,7 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 					return nil, err
 				}
 			}
-			m, err := s.bench(ctx, servers[i], args...)
+			m, err := servers[i].alone(servers, func() (measured, error) { return s.bench(ctx, servers[i], args...) })
 			if err != nil {
 				return nil, err
 			}
@@ -158,10 +177,13 @@ func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
 // most is the rate at which the slowest server passes a load on from end to end. Readers share the machine with writers, so it lies
 // far below asked, which is what servers take while nobody reads: at half of that the machine may have nothing left, and then the
 // latency is that of a queue in the generator.
-func (s settings) most(ctx context.Context, servers []*server, args []string, asked float64) (float64, error) {
+func (s settings) most(ctx context.Context, servers []*server, l load, args []string, asked float64) (float64, error) {
 	args = append(slices.Clone(args), "--rate", fmt.Sprint(int(asked)))
 	most := asked
 	for _, v := range servers {
+		if !v.takes(&l) {
+			continue
+		}
 		m, err := s.bench(ctx, v, args...)
 		if err != nil {
 			return 0, err

@@ -18,9 +18,10 @@ func Versus(ctx context.Context, args []string) (err error) {
 	for _, p := range parts {
 		names = append(names, p.name)
 	}
-	names = append(names, "queues", "limits")
+	names = append(names, "java", "queues", "limits")
 	var s settings
 	f := s.flags("versus")
+	f.StringVar(&s.cache, "cache", ".cache/conformance", "where Apache Kafka and Apache RocketMQ are installed")
 	f.StringVar(&s.document, "document", "docs/benchmarks.md", "the page in which each part replaces its section; empty: only print")
 	f.DurationVar(&s.duration, "time", 3*time.Second, "how long each load lasts; a second needs up to 4 GB of disk")
 	f.IntVar(&s.rounds, "rounds", 3, "how often the servers take turns at each load")
@@ -54,6 +55,8 @@ func Versus(ctx context.Context, args []string) (err error) {
 // section measures one part and returns its text.
 func (s settings) section(ctx context.Context, name string) (string, error) {
 	switch name {
+	case "java":
+		return s.javaPrograms(ctx)
 	case "queues":
 		c, err := s.manyQueues(ctx)
 		return c.markdown(), err

@@ -1,0 +1,80 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/duolog/duolog/test/harness/node"
+	"github.com/duolog/duolog/test/lab/nullbroker"
+)
+
+// The null broker takes its turns beside the real ones. It shows how far ahead of the originals any broker can be with this client on this machine.
+var (
+	null        = contender{nullName, nullBroker}
+	securedNull = contender{nullName, securedNullBroker}
+)
+
+const nullName = "null broker"
+
+// limit is the column of the null broker, which is a part's last server, against its first.
+func limit(place int) pair { return pair{"limit: " + nullName, place, 0} }
+
+// takes says that a server can run a load. The null broker has no disk, and no consumer gets from it what a producer has sent.
+func (v *server) takes(l *load) bool {
+	return v.name != nullName || !l.cold && (l.args[0] == "produce" || l.args[0] == "consume")
+}
+
+func nullBroker(ctx context.Context, _ settings) (*server, error) { return startNull(ctx) }
+
+func securedNullBroker(ctx context.Context, s settings) (*server, error) {
+	l, err := newSecuredListener(s.dir)
+	if err != nil {
+		return nil, err
+	}
+	v, err := startNull(ctx, "-pem", filepath.Join(s.dir, "node.pem"))
+	if err == nil {
+		v.flags = l.flags
+	}
+	return v, err
+}
+
+// startNull runs this program again as a null broker, whose CPU is then counted by itself.
+func startNull(ctx context.Context, flags ...string) (*server, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	at, err := node.FreeAddresses(2)
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.Command(self, append([]string{nullbroker.Command, "-kafka", at[0], "-rocketmq", at[1]}, flags...)...)
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, node.DieWithParent()
+	cmd.Env = append(os.Environ(), "GOGC=400") // as a node with a small heap
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	v := &server{name: nullName, kafka: at[0], nameServer: at[1], pids: []int{cmd.Process.Pid}, stop: func() error {
+		err := cmd.Process.Kill()
+		_ = cmd.Wait() // it says that it was killed
+		return err
+	}}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for {
+		if conn, err := net.Dial("tcp", v.nameServer); err == nil { // the one that is bound last
+			return v, conn.Close()
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			_ = v.stop() // it may be gone
+			return nil, fmt.Errorf("the %s takes no connections: %w", nullName, ctx.Err())
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package nullbroker
+
+import (
+	"bytes"
+	"encoding/binary"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/duolog/duolog/protocol/kafka"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// kafkaFront answers Kafka's clients.
+type kafkaFront struct {
+	mu        sync.Mutex // held while a request is handled
+	topics    map[string]*topic
+	producers int64
+}
+
+// A topic knows how many records each partition was sent.
+type topic struct {
+	sent  []int64
+	batch message.Batch // the largest that came, which all fetches get; it is replaced, never changed
+}
+
+// end is a partition's, in whole batches.
+func (t *topic) end(partition int32) int64 {
+	if t == nil || t.batch == nil || !t.has(partition) {
+		return 0
+	}
+	count := int64(t.batch.Count())
+	return (t.sent[partition] + count - 1) / count * count
+}
+
+func (t *topic) has(partition int32) bool { return t != nil && uint(partition) < uint(len(t.sent)) }
+
+// fetchVersion is the last without sessions.
+const fetchVersion = 6
+
+func newKafka() (*kafka.Server, error) {
+	k := &kafkaFront{topics: map[string]*topic{}}
+	var rows []kafka.API
+	serve := func(key kmsg.Key, from, to int16, answer func(*kafka.Request) kafka.Response) {
+		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, ReuseRequest: key == kmsg.Produce, Handle: func(r *kafka.Request) kafka.Reply {
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			return kafka.Now(answer(r))
+		}})
+	}
+	serve(kmsg.ApiVersions, 0, 3, func(*kafka.Request) kafka.Response {
+		answer := kmsg.NewPtrApiVersionsResponse()
+		for _, row := range rows {
+			answer.ApiKeys = append(answer.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
+		}
+		return answer
+	})
+	serve(kmsg.InitProducerID, 0, 4, func(*kafka.Request) kafka.Response {
+		k.producers++
+		return &kmsg.InitProducerIDResponse{ProducerID: k.producers}
+	})
+	serve(kmsg.Metadata, 1, 9, k.metadata)
+	serve(kmsg.CreateTopics, 2, 5, k.createTopics)
+	serve(kmsg.ListOffsets, 1, 6, k.listOffsets)
+	serve(kmsg.Produce, 3, 9, k.produce)
+	serve(kmsg.Fetch, fetchVersion, fetchVersion, k.fetch)
+	table, err := kafka.NewTable(rows)
+	if err != nil {
+		return nil, err
+	}
+	return kafka.NewServer(table, kafka.Options{})
+}
+
+func (k *kafkaFront) metadata(r *kafka.Request) kafka.Response {
+	asked, answer, here := r.Body.(*kmsg.MetadataRequest).Topics, kmsg.NewPtrMetadataResponse(), r.Conn.LocalAddr()
+	answer.ControllerID, answer.Brokers = 0, []kmsg.MetadataResponseBroker{{Host: here.Addr().String(), Port: int32(here.Port())}}
+	var names []string
+	if asked == nil {
+		names = slices.Collect(maps.Keys(k.topics))
+	}
+	for _, t := range asked {
+		names = append(names, *t.Topic)
+	}
+	replicas := []int32{0}
+	for _, name := range names {
+		told := kmsg.MetadataResponseTopic{Topic: &name, ErrorCode: kerr.UnknownTopicOrPartition.Code}
+		if t := k.topics[name]; t != nil {
+			told.ErrorCode = 0
+			for p := range int32(len(t.sent)) {
+				told.Partitions = append(told.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p, LeaderEpoch: -1, Replicas: replicas, ISR: replicas})
+			}
+		}
+		answer.Topics = append(answer.Topics, told)
+	}
+	return answer
+}
+
+func (k *kafkaFront) createTopics(r *kafka.Request) kafka.Response {
+	answer := kmsg.NewPtrCreateTopicsResponse()
+	for _, t := range r.Body.(*kmsg.CreateTopicsRequest).Topics {
+		if k.topics[t.Topic] == nil {
+			k.topics[t.Topic] = &topic{sent: make([]int64, max(t.NumPartitions, 1))}
+		}
+		answer.Topics = append(answer.Topics, kmsg.CreateTopicsResponseTopic{Topic: t.Topic})
+	}
+	return answer
+}
+
+// latest is the time by which ListOffsets asks for a partition's end.
+const latest = -1
+
+func (k *kafkaFront) listOffsets(r *kafka.Request) kafka.Response {
+	answer := kmsg.NewPtrListOffsetsResponse()
+	for _, t := range r.Body.(*kmsg.ListOffsetsRequest).Topics {
+		told := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			at := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, LeaderEpoch: -1}
+			if p.Timestamp == latest {
+				at.Offset = k.topics[t.Topic].end(p.Partition)
+			}
+			told.Partitions = append(told.Partitions, at)
+		}
+		answer.Topics = append(answer.Topics, told)
+	}
+	return answer
+}
+
+func (k *kafkaFront) produce(r *kafka.Request) kafka.Response {
+	answer := kmsg.NewPtrProduceResponse()
+	for _, sent := range r.Body.(*kmsg.ProduceRequest).Topics {
+		t, told := k.topics[sent.Topic], kmsg.ProduceResponseTopic{Topic: sent.Topic}
+		for _, p := range sent.Partitions {
+			at := kmsg.ProduceResponseTopicPartition{Partition: p.Partition, LogAppendTime: -1, ErrorCode: kerr.UnknownTopicOrPartition.Code}
+			if batch := message.Batch(p.Records); t.has(p.Partition) && len(batch) > message.BatchHeaderBytes {
+				at.ErrorCode, at.BaseOffset = 0, t.sent[p.Partition]
+				t.sent[p.Partition] += int64(batch.Count())
+				if len(batch) > len(t.batch) {
+					t.batch = bytes.Clone(batch)
+				}
+			}
+			told.Partitions = append(told.Partitions, at)
+		}
+		answer.Topics = append(answer.Topics, told)
+	}
+	return answer
+}
+
+// offsetBytes of a batch are its base offset, which its checksum leaves out.
+const offsetBytes = 8
+
+// fetch writes its answer by hand, because kmsg would copy the batches.
+func (k *kafkaFront) fetch(r *kafka.Request) kafka.Response {
+	be, topics := binary.BigEndian, r.Body.(*kmsg.FetchRequest).Topics
+	answer := fetched{be.AppendUint32(make([]byte, 4), uint32(len(topics)))} // behind the throttle time
+	for _, asked := range topics {
+		t := k.topics[asked.Topic]
+		head := append(be.AppendUint16(nil, uint16(len(asked.Topic))), asked.Topic...)
+		answer = append(answer, be.AppendUint32(head, uint32(len(asked.Partitions))))
+		for _, p := range asked.Partitions {
+			var batches net.Buffers
+			end, size := t.end(p.Partition), 0
+			for at := p.FetchOffset; at < end && (size == 0 || size+len(t.batch) <= int(p.PartitionMaxBytes)); at += int64(t.batch.Count()) {
+				batches, size = append(batches, be.AppendUint64(nil, uint64(at)), t.batch[offsetBytes:]), size+len(t.batch)
+			}
+			head := be.AppendUint16(be.AppendUint32(nil, uint32(p.Partition)), 0)
+			head = be.AppendUint64(be.AppendUint64(head, uint64(end)), uint64(end)) // high watermark, last stable offset
+			head = be.AppendUint32(be.AppendUint64(head, 0), 0)                     // log start offset, no aborted transactions
+			answer = append(append(answer, be.AppendUint32(head, uint32(size))), batches...)
+		}
+	}
+	return answer
+}
+
+// fetched is the answer to a fetch, as a kafka.Gatherer.
+type fetched net.Buffers
+
+func (fetched) Key() int16                       { return int16(kmsg.Fetch) }
+func (fetched) SetVersion(int16)                 {}
+func (fetched) IsFlexible() bool                 { return false }
+func (fetched) Release()                         {}
+func (f fetched) AppendTo(dst []byte) []byte     { return append(dst, bytes.Join(f, nil)...) }
+func (f fetched) Gather(head []byte) net.Buffers { return append(net.Buffers{head}, f...) }

@@ -1,0 +1,83 @@
+package nullbroker
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"log/slog"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/wire"
+)
+
+// Command is the name of the lab's command that runs Run.
+const Command = "null-broker"
+
+// Run serves until ctx ends.
+func Run(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet(Command, flag.ExitOnError)
+	kafka := f.String("kafka", "127.0.0.1:9092", "address for Kafka's clients")
+	rocketMQ := f.String("rocketmq", "127.0.0.1:9876", "address for RocketMQ's clients, as name server and as broker")
+	pem := f.String("pem", "", "file with a certificate and its key: Kafka's clients speak TLS")
+	_ = f.Parse(args) // ends the program if it fails
+	b, err := Listen(*kafka, *rocketMQ, *pem)
+	if err != nil {
+		return err
+	}
+	return b.Serve(ctx)
+}
+
+// Broker is a null broker that listens.
+type Broker struct{ Kafka, RocketMQ *wire.Listener }
+
+// pacedBytes keeps the requests of many producers in the processors' caches, as a node does.
+const pacedBytes = 24 << 20
+
+// Listen binds both addresses. With a PEM file, Kafka's clients speak TLS.
+func Listen(kafka, rocketMQ, pem string) (*Broker, error) {
+	quiet := slog.New(slog.DiscardHandler)
+	o := wire.Options{Name: "KAFKA", PacedBytes: pacedBytes, Logger: quiet}
+	if pem != "" {
+		certificate, err := tls.LoadX509KeyPair(pem, pem)
+		if err != nil {
+			return nil, err
+		}
+		o.TLS = &wire.TLSOptions{Config: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			return &tls.Config{Certificates: []tls.Certificate{certificate}}, nil
+		}}
+	}
+	k, err := wire.Listen(kafka, o)
+	if err != nil {
+		return nil, err
+	}
+	r, err := wire.Listen(rocketMQ, remoting.ListenerOptions(wire.Options{Name: "ROCKETMQ", Logger: quiet}))
+	if err != nil {
+		return nil, errors.Join(err, k.Close(context.Background()))
+	}
+	return &Broker{k, r}, nil
+}
+
+// Serve answers clients until ctx ends.
+func (b *Broker) Serve(ctx context.Context) error {
+	kafka, err := newKafka()
+	if err != nil {
+		return err
+	}
+	rocketMQ, err := remoting.NewServer(newRocketMQ(), remoting.DefaultOptions())
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	for l, serve := range map[*wire.Listener]wire.Handler{b.Kafka: kafka.Serve, b.RocketMQ: rocketMQ.Serve} {
+		g.Go(func() error { return l.Serve(serve) })
+		g.Go(func() error {
+			<-ctx.Done()
+			_ = l.Close(ctx) // it says that it has cut connections, as it shall
+			return nil
+		})
+	}
+	return g.Wait()
+}
