@@ -18,6 +18,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/test/harness/node"
 )
 
@@ -67,9 +68,11 @@ var (
 	consumeRate = regexp.MustCompile(`Consume TPS: (\d+) `)
 )
 
-// drive lets a program drive the servers in turns, and returns the runs by server and round. The first has one more turn, to warm up.
-func (s settings) drive(ctx context.Context, servers []*server, p *program) ([][]measured, error) {
-	runs := make([][]measured, len(servers))
+// drive lets a program drive the servers in turns, and returns the runs by server and round. The first server is Apache RocketMQ, which
+// has one more turn to warm up. In those of the others it stands still, since it takes a tenth of a processor when idle.
+func (s settings) drive(ctx context.Context, servers []*server, p *program) (runs [][]measured, err error) {
+	runs, apache := make([][]measured, len(servers)), servers[0]
+	defer func() { err = errors.Join(err, apache.resume(ctx)) }()
 	for turn := -1; turn < s.rounds*len(servers); turn++ {
 		i := max(turn, 0) % len(servers)
 		v := servers[i]
@@ -79,7 +82,15 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) ([][
 			args = append(args, "-g", fmt.Sprint("bench", turn+1))
 		}
 		syscall.Sync()
-		m, err := v.alone(servers, func() (measured, error) { return p.run(ctx, v, args) })
+		if v == apache {
+			err = apache.resume(ctx)
+		} else {
+			err = syscall.Kill(apache.pids[0], syscall.SIGSTOP)
+		}
+		if err != nil {
+			return nil, err
+		}
+		m, err := p.run(ctx, v, args)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", v.name, err)
 		}
@@ -88,6 +99,26 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) ([][
 		}
 	}
 	return runs, nil
+}
+
+// resume lets Apache RocketMQ go on, and waits until its name server, which may have given it up meanwhile, knows it again.
+func (v *server) resume(ctx context.Context) error {
+	if err := syscall.Kill(v.pids[0], syscall.SIGCONT); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	c, err := client.Dial(ctx, v.nameServer)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // it has only asked
+	for {
+		time.Sleep(time.Second)
+		if _, err := c.NewQueues(ctx, "bench"); err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // run starts the program and returns the rate in its line. CPU is counted between that and the line before.

@@ -43,6 +43,9 @@ var (
 	ourAsync    = contender{ours + ", `flush=async`", ourNodes(1, "--flush=async")}
 	ourSync     = contender{ours, ourNodes(1)}
 	apacheKafka = contender{"Apache Kafka", kafkaNodes(1)}
+	secured     = []contender{
+		{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()},
+	}
 )
 
 // clusterNodes is the number of nodes, and of replicas, where clusters are compared.
@@ -79,8 +82,14 @@ var parts = []part{
 	{
 		name: "tls", title: "TLS and permissions",
 		method:  "Clients show a certificate, and one of 1,000 rules allows each request.",
-		servers: []contender{{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()}, {ours + ", open", ourNodes(1)}, securedNull},
+		servers: slices.Concat(secured, []contender{{ours + ", open", ourNodes(1)}, securedNull}),
 		pairs:   slices.Concat([]pair{{"duolog secured against open", 2, 3}}, defaults, []pair{limit(4)}),
+		loads:   []load{produceOne, raw(produceOne), consume},
+	},
+	{
+		name: "pinned", title: "TLS and permissions, with a CPU for the broker and one for its client",
+		servers: pinned(slices.Concat(secured, []contender{securedNull})...),
+		pairs:   slices.Concat(defaults, []pair{limit(3)}),
 		loads:   []load{produceOne, raw(produceOne), consume},
 	},
 	{

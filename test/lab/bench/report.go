@@ -163,12 +163,16 @@ func (m *measured) cell() string {
 	return text
 }
 
-// clientLimit is the rate at which the generator alone would use all CPUs. No server can be faster on this machine.
+// clientLimit is the rate at which the generator alone would use all its CPUs. No server can be faster on this machine.
 func (m *measured) clientLimit() string {
 	if m.paced() {
 		return "–"
 	}
-	return short(float64(cmp.Or(m.Transactions, m.Records))*float64(runtime.NumCPU())/m.clientCPU.Seconds()) + "/s"
+	cpus := runtime.NumCPU()
+	if m.pinned {
+		cpus = 1
+	}
+	return short(float64(cmp.Or(m.Transactions, m.Records))*float64(cpus)/m.clientCPU.Seconds()) + "/s"
 }
 
 // short writes a rate as people read it.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -22,8 +21,8 @@ type server struct {
 	kafka, nameServer, grpc string   // addresses, as far as it has them
 	open                    string   // where kafka is secured: an address of Kafka's protocol that is not
 	flags                   []string // that the generator needs to connect
+	clientBy                []string // the command that runs the generator, if it is pinned
 	jvm                     bool
-	restless                bool   // it takes a tenth of a processor when idle
 	dir                     string // its files
 	pids                    []int  // of its nodes
 	stop                    func() error
@@ -51,20 +50,6 @@ func (v *server) resident() (sum int64, err error) {
 		sum += now
 	}
 	return sum, nil
-}
-
-// alone runs one server's turn while the restless ones among the others stand still.
-func (v *server) alone(all []*server, run func() (measured, error)) (m measured, err error) {
-	for _, other := range all {
-		if other == v || !other.restless {
-			continue
-		}
-		if err := syscall.Kill(other.pids[0], syscall.SIGSTOP); err != nil {
-			return m, err
-		}
-		defer func() { err = errors.Join(err, syscall.Kill(other.pids[0], syscall.SIGCONT)) }()
-	}
-	return run()
 }
 
 const ours = "duolog"
@@ -97,6 +82,7 @@ type measured struct {
 	workload.Result
 	cpu       time.Duration // of the server
 	clientCPU time.Duration // of the generator
+	pinned    bool          // the generator had one CPU
 	rss       int64         // afterwards
 }
 
@@ -111,12 +97,13 @@ func (s settings) bench(ctx context.Context, v *server, args ...string) (measure
 		return measured{}, err
 	}
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, cmp.Or(s.generator, s.binary), v.command(args)...)
+	line := slices.Concat(v.clientBy, []string{cmp.Or(s.generator, s.binary)}, v.command(args))
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &stdout, &stderr, node.DieWithParent()
 	if err := cmd.Run(); err != nil {
 		return measured{}, fmt.Errorf("%s: %v: %w: %s", v.name, args, err, &stderr)
 	}
-	var m measured
+	m := measured{pinned: v.clientBy != nil}
 	if err := json.Unmarshal(stdout.Bytes(), &m.Result); err != nil {
 		return measured{}, fmt.Errorf("%s: %v: %w: %s", v.name, args, err, &stdout)
 	}

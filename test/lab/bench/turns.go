@@ -96,7 +96,7 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 					return nil, err
 				}
 			}
-			m, err := servers[i].alone(servers, func() (measured, error) { return s.bench(ctx, servers[i], args...) })
+			m, err := s.bench(ctx, servers[i], args...)
 			if err != nil {
 				return nil, err
 			}
