@@ -165,6 +165,9 @@ func (p *program) run(ctx context.Context, v *server, args []string) (measured, 
 		if m.PerSecond, err = strconv.ParseFloat(found[1], 64); err != nil {
 			return m, err
 		}
+		if m.PerSecond == 0 {
+			return m, fmt.Errorf("the program gets nothing done, so there is no ratio; it said: %s", &said)
+		}
 		m.What, m.Records = p.args[0], int64(m.PerSecond*time.Since(began).Seconds())
 		m.rss, err = v.resident()
 		return m, err
