@@ -90,16 +90,7 @@ func (c *Conn) answerTogether(ready []*Request) {
 	block := new(memory.Block)
 	out := block.Allocate(len(ready) * usualAnswerBytes)[:0]
 	for _, r := range ready {
-		answer := c.outcome(r)
-		if answer == nil {
-			continue
-		}
-		var err error
-		if out, err = AppendFrame(out, answer); err != nil {
-			c.wire.Close(err)
-		}
-		out = append(out, answer.Body...)
-		answer.Memory.Release()
+		out = c.appendAnswer(out, r)
 	}
 	if len(out) > 0 {
 		if err := c.wire.SendBorrowed(block.Release, out); err != nil {
@@ -109,4 +100,20 @@ func (c *Conn) answerTogether(ready []*Request) {
 	for _, r := range ready {
 		c.end(r)
 	}
+}
+
+// appendAnswer appends the frame that answers a request, if one does. After a panic it returns nothing: the connection is closed.
+func (c *Conn) appendAnswer(out []byte, r *Request) []byte {
+	defer c.survive(r)
+	answer := c.outcome(r)
+	if answer == nil {
+		return out
+	}
+	defer answer.Memory.Release()
+	out, err := AppendFrame(out, answer)
+	if err != nil {
+		c.wire.Close(err)
+		return out
+	}
+	return append(out, answer.Body...)
 }

@@ -137,20 +137,23 @@ func (c *Conn) hold(r *Request) error {
 
 // finish waits for an answer and sends it.
 func (c *Conn) finish(r *Request) {
+	defer c.survive(r)
 	if err := c.send(c.outcome(r)); err != nil {
 		c.wire.Close(err)
 	}
 }
 
-// outcome waits for a request's answer; nil if none is to be sent. A panic ends this connection and no other.
+// survive is deferred while an answer is made and encoded: a panic ends this connection and no other.
+func (c *Conn) survive(r *Request) {
+	if p := recover(); p != nil {
+		c.server.log.Error("request panicked", "code", RequestCode(r.Code), "client", c.Remote(), "panic", p,
+			"stack", string(debug.Stack()))
+		c.wire.Close(fmt.Errorf("remoting: panic: %v", p))
+	}
+}
+
+// outcome waits for a request's answer; nil if none is to be sent.
 func (c *Conn) outcome(r *Request) *Command {
-	defer func() {
-		if p := recover(); p != nil {
-			c.server.log.Error("request panicked", "code", RequestCode(r.Code), "client", c.Remote(), "panic", p,
-				"stack", string(debug.Stack()))
-			c.wire.Close(fmt.Errorf("remoting: panic: %v", p))
-		}
-	}()
 	answer := r.answer.wait(c.ctx)
 	if r.made = true; c.ctx.Err() != nil {
 		return nil
