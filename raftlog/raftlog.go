@@ -48,7 +48,7 @@ type Command struct {
 	// for room before that.
 	Lazy bool
 	// Lane, unless it is 0, says that the command's order matters only among those of the same lane and those without one. Within an entry each
-	// lane's commands are put side by side, so that its reader gets them with one read and nothing else.
+	// lane's commands are put side by side, so that their reader reads little of the others.
 	Lane uint64
 }
 

@@ -18,8 +18,8 @@ import (
 
 // send serves SEND_MESSAGE, SEND_MESSAGE_V2 and SEND_BATCH_MESSAGE (class SendMessageProcessor).
 //
-// The message is on its way into the log before the next request of the connection is looked at, so that messages of one
-// connection are stored in the order in which they were sent.
+// The message is on its way into the log before the next request of the connection is looked at, so that the messages of one
+// connection for one queue are stored in the order in which they were sent.
 func send(r *request) remoting.Answer {
 	s, err := r.decodeSend()
 	if err != nil {
@@ -159,8 +159,8 @@ type Sending struct {
 	batch   batch
 }
 
-// StartSend checks a send and hands it to the log; Wait says what became of it. Sends that are started one after another
-// are stored in that order. It waits only while the log takes no more; a topic that must be created first is created
+// StartSend checks a send and hands it to the log; Wait says what became of it. Sends to one queue are stored in the
+// order in which they were started. It waits only while the log takes no more; a topic that must be created first is created
 // in Wait, where order is not kept.
 //
 // The order of the checks is that of SendMessageProcessor: name, system topic, existence, queue, properties, size.

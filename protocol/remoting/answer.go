@@ -42,7 +42,7 @@ type Answer struct {
 // Reply is an answer that is ready.
 func Reply(c *Command) Answer { return Answer{now: c} }
 
-// Deferred is an answer that needs waiting for. f runs on a goroutine of its own; its context ends when the connection
+// Deferred is an answer that needs waiting for. f runs on a goroutine of its own, but see After; its context ends when the connection
 // does, after which the command it returns is dropped. If it returns nil there is no answer.
 func Deferred(f func(ctx context.Context) *Command) Answer { return Answer{wait: f} }
 
