@@ -7,7 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
+
+	"github.com/duolog/duolog/internal/nowait"
 )
 
 // Disk is the operating system's file system; its zero value is ready for use. Names are the system's own paths,
@@ -124,6 +127,8 @@ func writeNote(f *os.File, note string) error {
 type diskFile struct {
 	f   *os.File
 	raw syscall.RawConn
+
+	alwaysWaits atomic.Bool // the system can't be asked for what is cached alone
 }
 
 func openDisk(name string, flag int) (File, error) {
@@ -145,7 +150,28 @@ func openDisk(name string, flag int) (File, error) {
 	return &diskFile{f: f, raw: raw}, nil
 }
 
-func (d *diskFile) ReadAt(p []byte, off int64) (int, error) { return d.f.ReadAt(p, off) }
+func (d *diskFile) ReadAt(p []byte, off int64) (int, error) {
+	cached := d.readCached(p, off)
+	if cached > 0 && cached == len(p) {
+		return cached, nil
+	}
+	n, err := d.f.ReadAt(p[cached:], off+int64(cached))
+	return cached + n, err
+}
+
+// readCached fills as much of p as takes no wait for the disk. What goes wrong is for the ordinary read to tell.
+func (d *diskFile) readCached(p []byte, off int64) (n int) {
+	if off < 0 || d.alwaysWaits.Load() { // to the system, -1 is the file's position
+		return 0
+	}
+	_ = d.raw.Control(func(fd uintptr) {
+		var err error
+		if n, err = nowait.ReadCached(fd, p, off); errors.Is(err, errors.ErrUnsupported) {
+			d.alwaysWaits.Store(true)
+		}
+	})
+	return n
+}
 
 func (d *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := d.f.WriteAt(p, off)

@@ -2,7 +2,13 @@ package vfs
 
 import (
 	"bytes"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // /dev/full answers every write with ENOSPC.
@@ -23,4 +29,32 @@ func TestSkip(t *testing.T) {
 		check(t, string(bytes.Join(skip(bufs, n), nil)), "abcdef"[n:])
 	}
 	check(t, string(bytes.Join(bufs, nil)), "abcdef")
+}
+
+// A read takes what the page cache has by one call, and the rest by another.
+func TestReadOfWhatIsPartlyCached(t *testing.T) {
+	const size, mib = 8 << 20, 1 << 20
+	want := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
+	name := filepath.Join(t.TempDir(), "file")
+	ok(t, os.WriteFile(name, want, 0o600))
+	f, err := Disk{}.OpenReadWrite(name)
+	ok(t, err)
+	defer f.Close()
+	ok(t, f.Sync())
+	for _, c := range []struct{ from, length int }{
+		{7, 100}, {7, 3 * mib}, {4*mib - 100, 200}, {4*mib + 5, 100}, {4*mib + 5, 3 * mib}, {size - 10, 10}, {size - 10, 11}, {size, 1}, {0, 0},
+	} {
+		ok(t, f.(*diskFile).control("fadvise", func(fd int) error { return unix.Fadvise(fd, 4*mib, 2*mib, unix.FADV_DONTNEED) }))
+		got := make([]byte, c.length)
+		n, err := f.ReadAt(got, int64(c.from))
+		if c.from+c.length > size {
+			fails(t, err, io.EOF)
+		} else {
+			ok(t, err)
+		}
+		if !bytes.Equal(got[:n], want[c.from:min(c.from+c.length, size)]) {
+			t.Errorf("%d bytes from %d: the %d that were read are others", c.length, c.from, n)
+		}
+	}
 }

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/duolog/duolog/internal/nowait"
 )
 
 // Conn is one client connection.
@@ -47,6 +49,7 @@ type Conn struct {
 
 func newConn(l *Listener, socket net.Conn) *Conn {
 	ctx, cancel := context.WithCancelCause(l.ctx)
+	socket = nowait.Socket(socket)
 	c := &Conn{
 		listener: l, socket: socket, stream: socket, in: newInput(socket), remote: addrPort(socket.RemoteAddr()), opened: time.Now(),
 		ctx: ctx, cancel: cancel, principal: Anonymous,

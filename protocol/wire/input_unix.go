@@ -5,6 +5,8 @@ package wire
 import (
 	"io"
 	"syscall"
+
+	"github.com/duolog/duolog/internal/nowait"
 )
 
 // canRead says that a socket's file descriptor can be read here.
@@ -13,12 +15,8 @@ const canRead = true
 // tryRead reads once, without waiting. False asks the runtime to call it again when there is something to read; until
 // then the buffer is given back.
 func (in *input) tryRead(fd uintptr) bool {
-	room := in.room()
-	n, err := syscall.Read(int(fd), room)
-	for err == syscall.EINTR {
-		n, err = syscall.Read(int(fd), room)
-	}
-	in.grown(max(n, 0))
+	n, err := nowait.Read(fd, in.room())
+	in.grown(n)
 	switch {
 	case err == syscall.EAGAIN:
 		return false

@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"github.com/duolog/duolog/internal/nowait"
 )
 
 // Deferred makes a reply when its turn has come; it may wait. It may append to scratch, an empty slice that lives as long as
@@ -318,7 +320,7 @@ func (c *Conn) writeStep(step net.Buffers) error {
 	if c.cork != nil {
 		return c.wrote(c.cork.writeThrough(c.stream, step))
 	}
-	return c.wrote(step.WriteTo(c.stream)) // consumes this copy of the slice header only
+	return c.wrote(nowait.WriteBuffers(c.stream, step))
 }
 
 func (c *Conn) beginWrite() error {

@@ -1,0 +1,65 @@
+//go:build !race
+
+package nowait
+
+import (
+	"math/bits"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// callBytes is the most that one call moves. Nothing can take the processor from it, not even the garbage collector.
+const callBytes = 1 << 20
+
+// Read is read(2) for a descriptor that does not block. It goes on after a signal.
+func Read(fd uintptr, p []byte) (int, error) {
+	for {
+		n, _, errno := syscall.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(min(len(p), callBytes)))
+		if errno != syscall.EINTR {
+			return outcome(n, errno)
+		}
+	}
+}
+
+// ReadCached reads as much of a file from an offset on as the page cache has in one piece. The error is errors.ErrUnsupported where the system
+// can't be asked for that; any other one is left for the ordinary read to meet.
+func ReadCached(fd uintptr, p []byte, off int64) (int, error) {
+	to := vector(p[:min(len(p), callBytes)])
+	high := uint64(off) >> (bits.UintSize - 1) >> 1 // the offset takes two words
+	n, _, errno := syscall.RawSyscall6(unix.SYS_PREADV2, fd, uintptr(unsafe.Pointer(&to)), 1, uintptr(off), uintptr(high), unix.RWF_NOWAIT)
+	return outcome(n, errno)
+}
+
+// callPieces is how many pieces one write takes.
+const callPieces = 128
+
+// write is writev(2) for a descriptor that does not block. It takes the first pieces, or a part of them.
+func write(fd uintptr, pieces [][]byte) (int, error) {
+	var from [callPieces]syscall.Iovec
+	count, room := 0, callBytes
+	for ; count < min(len(pieces), callPieces) && room > 0; count++ {
+		n := min(len(pieces[count]), room)
+		from[count], room = vector(pieces[count][:n]), room-n
+	}
+	for {
+		n, _, errno := syscall.RawSyscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&from)), uintptr(count))
+		if errno != syscall.EINTR {
+			return outcome(n, errno)
+		}
+	}
+}
+
+func vector(p []byte) syscall.Iovec {
+	v := syscall.Iovec{Base: unsafe.SliceData(p)}
+	v.SetLen(len(p))
+	return v
+}
+
+func outcome(n uintptr, errno syscall.Errno) (int, error) {
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}

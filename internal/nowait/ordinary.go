@@ -1,0 +1,18 @@
+//go:build !linux || race
+
+package nowait
+
+import (
+	"errors"
+	"io"
+	"net"
+)
+
+// Socket returns the connection as it is.
+func Socket(c net.Conn) net.Conn { return c }
+
+// WriteBuffers is pieces.WriteTo(w), which may change the list, but not the bytes.
+func WriteBuffers(w io.Writer, pieces net.Buffers) (int64, error) { return pieces.WriteTo(w) }
+
+// ReadCached reads nothing.
+func ReadCached(uintptr, []byte, int64) (int, error) { return 0, errors.ErrUnsupported }
