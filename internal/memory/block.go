@@ -13,7 +13,6 @@ package memory
 
 import (
 	"math/bits"
-	"sync"
 	"sync/atomic"
 )
 
@@ -24,7 +23,7 @@ type Block struct {
 	holders atomic.Int32
 }
 
-// piece is what goes back to the pool of its class.
+// piece is what is used again.
 type piece struct {
 	bytes []byte
 	class int
@@ -45,8 +44,7 @@ func (b *Block) Allocate(size int) []byte {
 	if size < smallest || class == classes {
 		return make([]byte, size)
 	}
-	b.piece, _ = pools[class].Get().(*piece)
-	if b.piece == nil {
+	if b.piece = take(class); b.piece == nil {
 		b.piece = &piece{make([]byte, classSize(class)), class}
 	}
 	return b.piece.bytes[:size:size]
@@ -96,17 +94,15 @@ func (b *Block) Release() {
 		if poisoned.Load() {
 			overwrite(p.bytes)
 		}
-		pools[p.class].Put(p)
+		put(p)
 	}
 }
 
-// Classes are four to a doubling, so that at most a fifth of a piece is unused.
+// Classes are four to a doubling, so that at most a fifth of a new piece is unused.
 const (
 	smallest = 512      // bytes of the first class; less is allocated as fast as it is found here
 	classes  = 4*16 + 1 // up to 32 MiB; what is larger is the garbage collector's
 )
-
-var pools [classes]sync.Pool
 
 func classSize(class int) int {
 	return smallest / 4 * (4 + class%4) << (class / 4)

@@ -1,0 +1,94 @@
+package memory
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+)
+
+// Small pieces wait for their next use in a sync.Pool of their class. That would keep too many large ones: a piece for each processor in each class,
+// and in each class as many as it has ever needed at once, while the sizes of a client's requests wander through all of them.
+
+const (
+	// largeFrom is the first class of large pieces: 256 KiB.
+	largeFrom = 4 * 9
+	// largerBy is how many classes above the one that is asked for a large piece may come from, so that half of it is unused at most.
+	largerBy = 3
+)
+
+var (
+	small [largeFrom]sync.Pool
+	large shelf
+)
+
+// take returns an idle piece that serves a class, or nil.
+func take(class int) *piece {
+	if class >= largeFrom {
+		return large.take(class)
+	}
+	p, _ := small[class].Get().(*piece)
+	return p
+}
+
+func put(p *piece) {
+	if p.class >= largeFrom {
+		large.put(p)
+		return
+	}
+	small[p.class].Put(p)
+}
+
+// shelf has the idle large pieces of all processors. As in a sync.Pool, a piece that lies there from one garbage collection to the next is let go.
+type shelf struct {
+	mu       sync.Mutex
+	idle     [classes][]*piece // the one that was put last comes last
+	stale    [classes]int      // how many of them have lain there since the last collection
+	watching bool              // collected will be called
+}
+
+func (s *shelf) take(class int) *piece {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := class; c <= class+largerBy && c < classes; c++ {
+		if last := len(s.idle[c]) - 1; last >= 0 {
+			p := s.idle[c][last]
+			s.idle[c][last] = nil
+			s.idle[c], s.stale[c] = s.idle[c][:last], min(s.stale[c], last)
+			return p
+		}
+	}
+	return nil
+}
+
+func (s *shelf) put(p *piece) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle[p.class] = append(s.idle[p.class], p)
+	s.watch()
+}
+
+// watch has collected called after the next collection. It needs mu.
+func (s *shelf) watch() {
+	if !s.watching {
+		s.watching = true
+		runtime.AddCleanup(new(*byte), (*shelf).collected, s)
+	}
+}
+
+func (s *shelf) collected() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.watching = false; s.age() {
+		s.watch()
+	}
+}
+
+// age lets the stale pieces go, and says whether others are left, which are stale from now on. It needs mu.
+func (s *shelf) age() (left bool) {
+	for c := range s.idle {
+		s.idle[c] = slices.Delete(s.idle[c], 0, s.stale[c])
+		s.stale[c] = len(s.idle[c])
+		left = left || s.stale[c] > 0
+	}
+	return left
+}

@@ -1,0 +1,53 @@
+package memory
+
+import (
+	"runtime"
+	"testing"
+	"weak"
+)
+
+// unwatched is a shelf that hears of collections from the test alone.
+func unwatched() *shelf { return &shelf{watching: true} }
+
+func TestShelfGivesTheSmallestPieceThatFits(t *testing.T) {
+	const class = largeFrom + 8
+	s := unwatched()
+	for _, c := range []int{class - 1, class + largerBy + 1, class + largerBy, class} {
+		s.put(&piece{class: c})
+	}
+	for _, want := range []int{class, class + largerBy} {
+		if p := s.take(class); p == nil || p.class != want {
+			t.Fatalf("took %+v, want one of class %d", p, want)
+		}
+	}
+	if p := s.take(class); p != nil {
+		t.Errorf("took one of class %d for class %d", p.class, class)
+	}
+	if p := s.take(classes - 1); p != nil {
+		t.Errorf("took one of class %d for the last class", p.class)
+	}
+}
+
+func TestShelfKeepsWhatWasUsedSinceTheLastCollection(t *testing.T) {
+	s := unwatched()
+	s.put(&piece{class: largeFrom})
+	s.put(&piece{class: largeFrom})
+	s.age()
+	used := s.take(largeFrom)
+	s.put(used)
+	s.age()
+	if first, second := s.take(largeFrom), s.take(largeFrom); first != used || second != nil {
+		t.Errorf("took %p and %p, want %p alone", first, second, used)
+	}
+}
+
+// It hangs if the shelf is not told of collections.
+func TestIdlePiecesAreCollected(t *testing.T) {
+	s, p := new(shelf), &piece{class: largeFrom}
+	seen := weak.Make(p)
+	s.put(p)
+	for seen.Value() != nil {
+		runtime.GC()
+	}
+	runtime.KeepAlive(s)
+}
