@@ -166,7 +166,7 @@ func (h *host) turn(tick bool) {
 		h.tick()
 	}
 	for {
-		h.propose()
+		h.propose(in.written > 0)
 		h.reads.ask()
 		if !h.rn.HasReady() || h.l.ctx.Err() != nil {
 			break
@@ -274,13 +274,18 @@ func (h *host) lastIndex() uint64 { return max(h.l.seg().Last(), h.l.writer.hand
 // propose places as many proposals as one round takes, if this replica leads and no append is in flight. It waits for the
 // first entry of the leader's own term to be applied: until then commands from an earlier leadership of this replica may
 // turn out not to be stored, and these go first.
-func (h *host) propose() {
+//
+// A round that follows a write does not linger: its commands have gathered meanwhile, and those of the write wait for this turn to be answered.
+func (h *host) propose(afterWrite bool) {
 	h.takeAgain()
 	if !h.paced() {
 		return
 	}
 	urgent := h.l.inbox.takeUrgent()
 	if len(h.backlog) == 0 {
+		if !afterWrite {
+			h.l.inbox.linger()
+		}
 		h.backlog = h.l.inbox.gather()
 	}
 	if len(urgent) > 0 {

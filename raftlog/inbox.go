@@ -170,23 +170,26 @@ func (in *inbox) take() batch {
 	return b
 }
 
-// gather takes the proposals. Callers that were just answered are runnable and about to propose again: as long as
-// yielding the processor brings more, it yields, a few times at most. A round costs a sync, a yield next to nothing. Lazy proposals alone are
-// left where they are.
-func (in *inbox) gather() []*Ticket {
-	if !in.pressing.Load() {
-		return nil
-	}
+// linger lets more proposals come. Callers that were just answered are runnable and about to propose again: as long as
+// yielding the processor brings more, it yields, a few times at most. A round costs a sync, a yield next to nothing.
+func (in *inbox) linger() {
 	const yields = 10
-	for have, i := 0, 0; i < yields; i++ {
+	for have, i := 0, 0; i < yields && in.pressing.Load(); i++ {
 		in.mu.Lock()
 		n := len(in.proposals)
 		in.mu.Unlock()
-		if n == have && i > 0 || n == 0 {
-			break
+		if n == have {
+			return
 		}
 		have = n
 		runtime.Gosched()
+	}
+}
+
+// gather takes the proposals. Lazy proposals alone are left where they are.
+func (in *inbox) gather() []*Ticket {
+	if !in.pressing.Load() {
+		return nil
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
