@@ -2,6 +2,7 @@ package rocketcompat
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/duolog/duolog/protocol/remoting"
@@ -26,13 +27,16 @@ var timerInternals = map[string]bool{
 // schedule returns when a message is to be delivered, 0 if at once, and sets its properties to what its consumers will see, as upstream does
 // (classes HookUtils, ScheduleMessageService, TimerMessageStore). A delay level takes precedence and replaces the timer properties. Without
 // one they stay, and TIMER_OUT_MS has the result. In both cases REAL_TOPIC and REAL_QID say where the message was sent to. Relative delays
-// count from now, the shard's clock, whatever the client's clock says.
-func (f *Front) schedule(m *message.Message, topic string, queueID int32, now int64) (due int64, err error) {
+// count from now by the shard's clock, whatever the client's clock says.
+func (f *Front) schedule(m *message.Message, topic string, queueID int32, shard *rocketcore.Store) (due int64, err error) {
 	if v, ok := m.Property("TIMER_DEL_UNIQKEY"); ok {
 		return 0, refuse(remoting.MessageIllegal, "TIMER_DEL_UNIQKEY=%s: a delayed message is recalled by its handle (RECALL_MESSAGE)", clip(v))
 	}
 	m.Properties = without(m.Properties, func(name string) bool { return timerInternals[name] })
-	levels := f.options().DelayLevels
+	if !slices.ContainsFunc(m.Properties, func(p message.Property) bool { return message.Delays(p.Name) }) {
+		return 0, nil // without a look at the shard's clock, which has one lock for all connections
+	}
+	levels, now := f.options().DelayLevels, shard.Now()
 	due, level, err := levels.Due(m.Property, now)
 	var bad *message.DelayValueError
 	switch {

@@ -65,7 +65,7 @@ func (f *Front) buildBatch(s *Send, to place, queueID int32, host netip.AddrPort
 			return batch{}, err
 		}
 		if !s.FromKafka {
-			out.due, err = f.schedule(&m, s.Topic, queueID, to.store.Now())
+			out.due, err = f.schedule(&m, s.Topic, queueID, to.store)
 		}
 		if err != nil {
 			return batch{}, err

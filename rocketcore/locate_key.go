@@ -284,13 +284,14 @@ func (m *machine) keysApplied() keyindex.Applied {
 }
 
 // eachBatch visits the batches that some entries of the log bring to their queues, in order: what they store, and what was stored before
-// and is delivered by them.
+// and is delivered by them. Each is valid until visit returns.
 func (s *Store) eachBatch(from, to uint64, visit func(*keyindex.Batch) error) error {
 	leaderships := s.machine.leaderships()
+	var found keyindex.Batch
 	return s.reader.ScanTo(raftlog.Index(from), raftlog.Index(to), func(e *raftlog.Entry) error {
 		leaderships.Correct(e)
 		for b := range state.Batches(e) {
-			found := keyindex.Batch{Entry: uint64(e.Index), At: b.At, Queue: b.Queue}
+			found = keyindex.Batch{Entry: uint64(e.Index), At: b.At, Queue: b.Queue}
 			switch {
 			case b.Waits:
 				continue

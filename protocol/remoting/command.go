@@ -91,11 +91,16 @@ type Fields []Field
 // Get returns the value of the named field. If a name came twice the last one counts, as in the peers' maps.
 func (f Fields) Get(name string) (string, bool) {
 	for i := len(f) - 1; i >= 0; i-- {
-		if f[i].Name == name {
+		if sameName(f[i].Name, name) {
 			return f[i].Value, true
 		}
 	}
 	return "", false
+}
+
+// sameName is a == b without a call for most that differ. The names of a send's fields are one letter each.
+func sameName(a, b string) bool {
+	return len(a) == len(b) && (a == "" || a[0] == b[0] && (len(a) == 1 || a == b))
 }
 
 // Command is one message of the protocol: a request, a one-way request or a response (class RemotingCommand).

@@ -106,6 +106,14 @@ func appendJSONHeader(dst []byte, c *Command) []byte {
 
 const hexDigits = "0123456789abcdef"
 
+// plainInJSON are the ASCII characters that a string holds as they are.
+var plainInJSON = func() (plain [256]bool) {
+	for c := ' '; c < utf8.RuneSelf; c++ {
+		plain[c] = c != '"' && c != '\\'
+	}
+	return plain
+}()
+
 // appendJSONString writes a string in double quotes. Only what JSON demands is escaped: quotes, backslashes and control
 // characters, and the two line separators that some readers take for the end of a line.
 func appendJSONString(dst []byte, s string) []byte {
@@ -113,6 +121,10 @@ func appendJSONString(dst []byte, s string) []byte {
 	start := 0
 	for i := 0; i < len(s); {
 		c := s[i]
+		if plainInJSON[c] {
+			i++
+			continue
+		}
 		if c >= utf8.RuneSelf {
 			r, size := utf8.DecodeRuneInString(s[i:])
 			if r == '\u2028' || r == '\u2029' {
@@ -123,12 +135,9 @@ func appendJSONString(dst []byte, s string) []byte {
 			i += size
 			continue
 		}
-		if c < ' ' || c == '"' || c == '\\' {
-			dst = append(dst, s[start:i]...)
-			dst = appendEscaped(dst, c)
-			start = i + 1
-		}
+		dst = appendEscaped(append(dst, s[start:i]...), c)
 		i++
+		start = i
 	}
 	return append(append(dst, s[start:]...), '"')
 }

@@ -106,41 +106,34 @@ func (p *scanner) bare() (string, error) {
 func (p *scanner) quoted() (string, error) {
 	quote := p.s[p.i]
 	p.i++
-	start := p.i
-	for p.i < len(p.s) {
-		switch p.s[p.i] {
-		case quote:
-			s := p.s[start:p.i]
-			p.i++
-			return s, nil
-		case '\\':
-			return p.escaped(start, quote)
+	var unescaped strings.Builder
+	for {
+		start, end := p.i, plainUntil(p.s, p.i, quote)
+		if p.i = end; end == len(p.s) {
+			return "", p.fail("string is not closed")
 		}
-		p.i++
+		closed := p.s[end] == quote
+		if p.i++; unescaped.Cap() == 0 {
+			if closed {
+				return p.s[start:end], nil
+			}
+			unescaped.Grow(end - start + 96) // what the properties of most messages have behind their first separator
+		}
+		if unescaped.WriteString(p.s[start:end]); closed {
+			return unescaped.String(), nil
+		}
+		if err := p.escape(&unescaped); err != nil {
+			return "", err
+		}
 	}
-	return "", p.fail("string is not closed")
 }
 
-// escaped goes on with a string in which the first backslash was found at p.i.
-func (p *scanner) escaped(start int, quote byte) (string, error) {
-	var b strings.Builder
-	b.Grow(len(p.s[start:p.i]) + 64)
-	b.WriteString(p.s[start:p.i])
-	for p.i < len(p.s) {
-		c := p.s[p.i]
-		p.i++
-		switch c {
-		case quote:
-			return b.String(), nil
-		case '\\':
-			if err := p.escape(&b); err != nil {
-				return "", err
-			}
-		default:
-			b.WriteByte(c)
-		}
+// plainUntil is the place of the next quote or backslash, or the end.
+func plainUntil(s string, i int, quote byte) int {
+	for i < len(s) && s[i] != quote && s[i] != '\\' {
+		i++
 	}
-	return "", p.fail("string is not closed")
+	return i
 }
 
 // escape takes what follows a backslash.
