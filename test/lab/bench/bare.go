@@ -20,49 +20,65 @@ import (
 // bareLimits measures loops that do nothing but a broker's system calls.
 func (s settings) bareLimits() (string, error) {
 	var b strings.Builder
-	b.WriteString("### The machine's own limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second |\n|---|---|\n")
+	b.WriteString("### The machine's own limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a step, ms |\n|---|---|---|\n")
 	for _, loop := range []struct {
 		name string
-		run  func() (float64, error)
+		run  func() (pace, error)
 	}{
-		{"append 8 MiB to a file, `fsync`", func() (float64, error) { return s.diskLoop(8 << 20) }},
-		{"append 64 KiB to a file, `fsync`", func() (float64, error) { return s.diskLoop(64 << 10) }},
+		{"append 8 MiB to a file, `fsync`", func() (pace, error) { return s.diskLoop(8 << 20) }},
+		{"append 64 KiB to a file, `fsync`", func() (pace, error) { return s.diskLoop(64 << 10) }},
+		{"write 24 KiB over older bytes, `fdatasync`, as duolog does for 20 small messages", s.overwriteLoop},
 		{"write 4 MiB past the page cache, `fdatasync`", s.directLoop},
 		{"write 1 MiB to a loopback socket, read it", s.loopbackLoop},
-		{"send a cached file to that socket by `sendfile`, as Apache Kafka does", func() (float64, error) { return s.fileLoop(sendFile) }},
-		{"the same by `pread`, CRC-32C and `write`, as duolog does", func() (float64, error) { return s.fileLoop(sendChecked()) }},
+		{"send a cached file to that socket by `sendfile`, as Apache Kafka does", func() (pace, error) { return s.fileLoop(sendFile) }},
+		{"the same by `pread`, CRC-32C and `write`, as duolog does", func() (pace, error) { return s.fileLoop(sendChecked()) }},
 	} {
-		rates := make([]float64, s.rounds)
+		rates, tails := make([]float64, s.rounds), make([]float64, s.rounds)
 		for i := range rates {
 			syscall.Sync()
+			var p pace
 			err := warmMemory()
 			if err == nil {
-				rates[i], err = loop.run()
+				p, err = loop.run()
 			}
 			if err != nil && !errors.Is(err, errors.ErrUnsupported) { // then its rate is 0
 				return "", err
 			}
+			rates[i], tails[i] = p.mbPerSecond, p.p99.Seconds()*1000
 		}
-		fmt.Fprintf(&b, "| %s | %.0f (%.0f to %.0f) |\n", loop.name, median(rates), slices.Min(rates), slices.Max(rates))
+		fmt.Fprintf(&b, "| %s | %.0f (%.0f to %.0f) | %.1f (%.1f to %.1f) |\n", loop.name,
+			median(rates), slices.Min(rates), slices.Max(rates), median(tails), slices.Min(tails), slices.Max(tails))
 	}
 	return b.String(), nil
 }
 
-// repeat returns the MB a second that a step moves.
-func (s settings) repeat(size int, step func([]byte) error) (float64, error) {
-	chunk, began, steps := slices.Repeat([]byte("not zero"), size/8), time.Now(), 0
-	for ; time.Since(began) < s.duration; steps++ {
-		if err := step(chunk); err != nil {
-			return 0, err
-		}
-	}
-	return float64(steps) * float64(size) / 1e6 / time.Since(began).Seconds(), nil
+// pace is how fast a loop goes.
+type pace struct {
+	mbPerSecond float64
+	p99         time.Duration // of a step
 }
 
-func (s settings) diskLoop(size int) (float64, error) {
+// repeat times a step that moves so many bytes.
+func (s settings) repeat(size int, step func([]byte) error) (pace, error) {
+	chunk := slices.Repeat([]byte("not zero"), size/8)
+	var steps []time.Duration
+	var sum time.Duration
+	for sum <= s.duration {
+		began := time.Now()
+		if err := step(chunk); err != nil {
+			return pace{}, err
+		}
+		took := time.Since(began)
+		steps, sum = append(steps, took), sum+took
+	}
+	slices.Sort(steps)
+	return pace{float64(len(steps)) * float64(size) / 1e6 / sum.Seconds(), steps[len(steps)*99/100]}, nil
+}
+
+func (s settings) diskLoop(size int) (pace, error) {
 	f, err := os.CreateTemp(s.dir, "bare-")
 	if err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	rate, err := s.repeat(size, func(chunk []byte) error {
 		_, err := f.Write(chunk)
@@ -71,30 +87,56 @@ func (s settings) diskLoop(size int) (float64, error) {
 	return rate, errors.Join(err, f.Close(), os.Remove(f.Name()))
 }
 
+// overwriteLoop writes where the file has its blocks already, so that a sync does not wait for the file system's journal.
+func (s settings) overwriteLoop() (rate pace, err error) {
+	const step, steps = 24 << 10, 2048
+	name := filepath.Join(s.dir, "bare-small")
+	f, err := vfs.Disk{}.Create(name)
+	if err != nil {
+		return pace{}, err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
+	zeros := make([]byte, step)
+	for i := range int64(steps) {
+		if _, err := f.WriteAt(zeros, i*step); err != nil {
+			return pace{}, err
+		}
+	}
+	if err := f.Sync(); err != nil {
+		return pace{}, err
+	}
+	at := int64(0)
+	return s.repeat(step, func(chunk []byte) error {
+		_, err := f.WriteAt(chunk, at%steps*step)
+		at++
+		return errors.Join(err, f.SyncData())
+	})
+}
+
 // directLoop writes a preallocated file again and again, as a log does whose segments are recycled.
-func (s settings) directLoop() (rate float64, err error) {
+func (s settings) directLoop() (rate pace, err error) {
 	const step, size = 4 << 20, 1 << 30
 	fs, ok := vfs.FS(vfs.Disk{}).(vfs.DirectFS)
 	if !ok {
-		return 0, errors.ErrUnsupported
+		return pace{}, errors.ErrUnsupported
 	}
 	name := filepath.Join(s.dir, "bare-direct")
 	f, err := vfs.Disk{}.Create(name)
 	if err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
 	if err := f.Preallocate(size); err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	memory, free, err := fs.DirectMemory(step)
 	if err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	defer free()
 	direct, err := fs.OpenDirect(name)
 	if err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	at := int64(0)
 	rate, err = s.repeat(step, func(chunk []byte) error {
@@ -109,7 +151,7 @@ func (s settings) directLoop() (rate float64, err error) {
 // socketStep is what the loops on a socket move at a time.
 const socketStep = 1 << 20
 
-func (s settings) loopbackLoop() (float64, error) {
+func (s settings) loopbackLoop() (pace, error) {
 	chunk := make([]byte, socketStep)
 	return s.socketLoop(func(out net.Conn) error {
 		_, err := out.Write(chunk)
@@ -141,17 +183,17 @@ func sendChecked() fileSender {
 }
 
 // fileLoop sends a file again and again that is in the kernel's cache, and too large for the processor's.
-func (s settings) fileLoop(send fileSender) (rate float64, err error) {
+func (s settings) fileLoop(send fileSender) (rate pace, err error) {
 	const steps = 512
 	f, err := os.CreateTemp(s.dir, "bare-")
 	if err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
 	chunk := make([]byte, socketStep)
 	for range steps {
 		if _, err := f.Write(chunk); err != nil {
-			return 0, err
+			return pace{}, err
 		}
 	}
 	step := int64(0)
@@ -162,19 +204,19 @@ func (s settings) fileLoop(send fileSender) (rate float64, err error) {
 }
 
 // socketLoop reads what another goroutine writes to a loopback socket.
-func (s settings) socketLoop(write func(out net.Conn) error) (float64, error) {
+func (s settings) socketLoop(write func(out net.Conn) error) (pace, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	defer func() { _ = l.Close() }() // it accepts once
 	out, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
-		return 0, err
+		return pace{}, err
 	}
 	in, err := l.Accept()
 	if err != nil {
-		return 0, errors.Join(err, out.Close())
+		return pace{}, errors.Join(err, out.Close())
 	}
 	var writing sync.WaitGroup
 	defer writing.Wait()

@@ -132,8 +132,9 @@ var parts = []part{
 	},
 	{
 		name: "cluster", title: "Three nodes, three replicas, by Kafka's protocol",
-		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ours, ourNodes(clusterNodes)}},
-		pairs:   []pair{{"defaults: only duolog syncs", 1, 0}},
+		method:  "The null broker is one process, and replicates nothing.",
+		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ours, ourNodes(clusterNodes)}, null},
+		pairs:   []pair{{"defaults: only duolog syncs", 1, 0}, limit(2)},
 		loads:   []load{produceOne, endToEnd, produceMany, produceSmall, raw(produceSmall), consume},
 	},
 }
