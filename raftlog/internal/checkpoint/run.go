@@ -90,27 +90,46 @@ func (w *runWriter) finish() (runInfo, error) {
 
 func (w *runWriter) abandon(err error) error { return errors.Join(err, w.f.Close()) }
 
+// delta holds the records of a checkpoint until they are sorted. They lie in a few large chunks: there may be a hundred thousand of them.
+type delta struct {
+	records []record
+	chunk   []byte // the newest
+}
+
+// record has a nil value where it was deleted.
+type record struct{ key, value []byte }
+
+func (d *delta) add(key, value []byte) error {
+	r := record{key: d.keep(key)}
+	if value != nil {
+		r.value = d.keep(value)
+	}
+	d.records = append(d.records, r)
+	return nil
+}
+
+// keep returns a copy, which is never nil.
+func (d *delta) keep(b []byte) []byte {
+	if d.chunk == nil || len(b) > cap(d.chunk)-len(d.chunk) {
+		d.chunk = make([]byte, 0, max(len(b), runBuffer))
+	}
+	at := len(d.chunk)
+	d.chunk = append(d.chunk, b...)
+	return d.chunk[at:]
+}
+
 // writeDelta sorts what records emits and writes it as a run. An empty delta leaves no file.
 func (s *Store) writeDelta(index uint64, records func(Emit) error) (runInfo, error) {
-	type record struct{ key, value []byte }
-	var all []record
-	err := records(func(key, value []byte) error {
-		r := record{key: bytes.Clone(key)}
-		if value != nil {
-			r.value = append([]byte{}, value...)
-		}
-		all = append(all, r)
-		return nil
-	})
-	if err != nil || len(all) == 0 {
+	var d delta
+	if err := records(d.add); err != nil || len(d.records) == 0 {
 		return runInfo{}, err
 	}
-	slices.SortFunc(all, func(a, b record) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(d.records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
 	w, err := s.newRun(index)
 	if err != nil {
 		return runInfo{}, err
 	}
-	for _, r := range all {
+	for _, r := range d.records {
 		if err := w.add(r.key, r.value); err != nil {
 			return runInfo{}, w.abandon(err)
 		}
@@ -146,10 +165,10 @@ func (s *Store) fold(index uint64, runs []runInfo) (runInfo, error) {
 // Records yields every live record in key order. Damage in a run is an error that wraps ErrDamaged, and may come only
 // after the last record: see Verify.
 func (p *Snapshot) Records(yield func(key, value []byte) error) error {
-	return p.store.merge(p.runs, yield)
+	return p.store.merge(p.runs, func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) })
 }
 
-// merge yields the live records of runs, where a later run wins.
+// merge yields the live records of runs, where a later run wins. Key and value are valid until yield returns.
 func (s *Store) merge(runs []runInfo, yield func(key, value []byte) error) error {
 	cursors := make([]*cursor, 0, len(runs))
 	defer func() {
@@ -182,9 +201,8 @@ func (s *Store) merge(runs []runInfo, yield func(key, value []byte) error) error
 				return err
 			}
 		}
-		key := least.key
 		for _, c := range cursors {
-			if c != least && !c.done && bytes.Equal(c.key, key) {
+			if c != least && !c.done && bytes.Equal(c.key, least.key) {
 				if err := c.next(); err != nil {
 					return err
 				}
@@ -203,7 +221,8 @@ type cursor struct {
 	r          *bufio.Reader
 	sum        hash.Hash32
 	left       uint64
-	key, value []byte
+	key, value []byte // in memory, until the next record is read
+	memory     []byte
 	done       bool
 }
 
@@ -243,27 +262,24 @@ func (c *cursor) next() error {
 	if err := errors.Join(err1, err2); err != nil || keyLen > maxKeyBytes || valueLen > maxValue+1 {
 		return c.damaged("has a bad record header")
 	}
-	// A cursor's previous key may still be in use as the merge's current one, so every record has its own memory.
-	c.key = make([]byte, keyLen)
-	c.value = nil
-	if _, err := io.ReadFull(c.r, c.key); err != nil {
-		return c.damaged("ends in a key")
+	if int64(valueLen) > c.info.bytes {
+		return c.damaged("claims a value longer than itself")
 	}
+	size := int(keyLen + max(valueLen, 1) - 1)
+	c.memory = slices.Grow(c.memory[:0], size+1)[:size] // never nil, which an empty value must not be
+	if _, err := io.ReadFull(c.r, c.memory); err != nil {
+		return c.damaged("ends in a record")
+	}
+	c.key, c.value = c.memory[:keyLen], nil
 	if valueLen > 0 {
-		if int64(valueLen) > c.info.bytes {
-			return c.damaged("claims a value longer than itself")
-		}
-		c.value = make([]byte, valueLen-1)
-		if _, err := io.ReadFull(c.r, c.value); err != nil {
-			return c.damaged("ends in a value")
-		}
+		c.value = c.memory[keyLen:]
 	}
 	return nil
 }
 
 // Verify reads the whole checkpoint and reports damage, so that Records can then be trusted.
 func (p *Snapshot) Verify() error {
-	return p.Records(func([]byte, []byte) error { return nil })
+	return p.store.merge(p.runs, func([]byte, []byte) error { return nil })
 }
 
 // checkRun reads a whole run.

@@ -222,6 +222,7 @@ func (t *table[K, V]) write(lock sync.Locker, emit func(key, value []byte) error
 		keys = append(keys, k)
 	}
 	var values [writtenAtOnce][]byte
+	key := []byte{t.form.kind}
 	for len(keys) > 0 {
 		n := min(len(keys), writtenAtOnce)
 		lock.Lock()
@@ -234,7 +235,8 @@ func (t *table[K, V]) write(lock sync.Locker, emit func(key, value []byte) error
 		}
 		lock.Unlock()
 		for i, k := range keys[:n] {
-			if err := emit(t.form.key([]byte{t.form.kind}, k), values[i]); err != nil {
+			key = t.form.key(key[:1], k)
+			if err := emit(key, values[i]); err != nil {
 				return err
 			}
 		}
