@@ -1,6 +1,9 @@
 package message
 
-import "fmt"
+import (
+	"encoding/binary"
+	"fmt"
+)
 
 // scan walks the records of a batch without holding them: it is what CheckRecords sees. It knows the same rules as walk,
 // which is for those who need keys and values in memory; the fuzz targets hold the two against each other.
@@ -50,48 +53,95 @@ func (c *scan) next(r *scanned) (bool, error) {
 	return true, nil
 }
 
-// usualFields is a short way up to the headers of a good record that is seen whole. It takes nothing of any other, and fields judges that.
-func (c *scan) usualFields(r *scanned) bool {
-	size, at := shortVarint(c.seen, 0)
-	if size < 0 || at < 0 || size > len(c.seen)-at {
+// skim is a short way over good records that are seen whole. It stops before any other, which next then judges.
+func (c *scan) skim(rules *RecordRules, checked *Checked) {
+	const head = 4*shortBytes + 2 // what shortVarint may look at up to the key
+	earliest, latest := rules.timeRange()
+	rest, last := c.seen, c.index+c.count
+	for c.index < last && len(rest) >= head {
+		size, begin := shortVarint(rest, 0)
+		delta, at := shortVarint(rest, begin+1) // behind the attributes
+		offset, at := shortVarint(rest, at)
+		key, at := shortVarint(rest, at)
+		at += max(key, 0)
+		if min(size, delta+shortMost, key+1) < 0 || size > len(rest)-begin || offset != c.index+1 || at >= len(rest)-shortBytes {
+			break
+		}
+		value, at := shortVarint(rest, at)
+		time := c.baseTime
+		if !c.fixedTime {
+			time += int64(delta)
+		}
+		if value < -1 || key < 0 && rules.RequireKeys || (time < earliest || time > latest) && time != -1 {
+			break
+		}
+		end := begin + size
+		if at += max(value, 0); (at != end-1 || rest[at] != 0) && !c.skimHeaders(rest, at, end, checked) {
+			break
+		}
+		checked.MaxTimestamp = max(checked.MaxTimestamp, time)
+		if key < 0 {
+			checked.NullKeys++
+		}
+		rest = rest[end:]
+		c.index++
+	}
+	c.take(len(c.seen) - len(rest))
+	c.count = last - c.index
+}
+
+// skimHeaders takes note of the headers that begin at a place, if they are good and end where their record does.
+func (c *scan) skimHeaders(b []byte, at, end int, checked *Checked) bool {
+	if at >= len(b)-shortBytes {
 		return false
 	}
-	b := c.seen[:at+size]
-	delta, at := shortVarint(b, at+1) // behind the attributes
-	offset, at := shortVarint(b, at)
-	key, at := shortVarint(b, at)
-	if at < 0 || key < -1 || offset != c.index {
+	count, at := shortVarint(b, at)
+	if count < 0 || count > c.headers {
 		return false
 	}
-	value, at := shortVarint(b, at+max(key, 0))
-	if at < 0 || value < -1 || at+max(value, 0) >= len(b) {
+	systemName := checked.SystemNames
+	for range count {
+		if at >= min(end, len(b)-shortBytes) {
+			return false
+		}
+		name, from := shortVarint(b, at)
+		if name < 0 || from+name >= len(b)-shortBytes {
+			return false
+		}
+		value, behind := shortVarint(b, from+name)
+		if value < -1 {
+			return false
+		}
+		systemName = systemName || name <= longestUserName && userNames[string(b[from:from+name])]
+		at = behind + max(value, 0)
+	}
+	if at != end {
 		return false
 	}
-	if r.nullKey = key < 0; !c.fixedTime {
-		r.timestamp += int64(delta)
-	}
-	c.end = c.pos + int64(len(b))
-	c.take(at + max(value, 0))
+	c.headers, checked.SystemNames = c.headers-count, systemName
 	return true
 }
 
-// shortVarint reads a zigzag number of up to three bytes at a place, and returns the place behind it. That is negative if there is no such number,
-// or if the place was.
+// A short number takes up to shortBytes, and so lies within ±shortMost.
+const shortBytes, shortMost = 3, 1 << 20
+
+// shortVarint reads a zigzag number at a place, behind which there are more than shortBytes, and returns where it ends. A number that is not short
+// comes out below -shortMost. The compiler inlines this, just.
 func shortVarint(b []byte, at int) (n, behind int) {
-	for shift := 0; uint(at) < uint(len(b)) && shift < 21; shift += 7 {
-		n |= int(b[at]&0x7f) << shift
-		if at++; b[at-1] < 0x80 {
-			return n>>1 ^ -(n & 1), at
+	w := int(binary.LittleEndian.Uint32(b[at:]))
+	n, behind = w&0x7f, at+1
+	if w&0x80 != 0 {
+		n, behind = n|w>>1&0x3f80, at+2
+		if w&0x8000 != 0 {
+			n, behind = n|w>>2&0x3fc000|w>>23&1, at+3
 		}
 	}
-	return 0, -1
+	return n>>1 ^ -(n & 1), behind
 }
 
 func (c *scan) record(r *scanned) error {
-	if !c.usualFields(r) {
-		if err := c.fields(r); err != nil {
-			return err
-		}
+	if err := c.fields(r); err != nil {
+		return err
 	}
 	return c.scanHeaders(r)
 }

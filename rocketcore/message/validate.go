@@ -2,6 +2,7 @@ package message
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -17,6 +18,18 @@ type RecordRules struct {
 	LogAppendTime bool
 	// RequireKeys refuses null keys: the topic is compacted.
 	RequireKeys bool
+}
+
+// timeRange is the earliest and the latest time that a record may have.
+func (r *RecordRules) timeRange() (earliest, latest int64) {
+	earliest, latest = math.MinInt64, math.MaxInt64
+	if r.BeforeMax > 0 && !r.LogAppendTime {
+		earliest = r.Now - r.BeforeMax.Milliseconds()
+	}
+	if r.AfterMax > 0 && !r.LogAppendTime {
+		latest = r.Now + r.AfterMax.Milliseconds()
+	}
+	return earliest, latest
 }
 
 // Checked is what CheckRecords learned on its way.
@@ -73,6 +86,7 @@ func (b Batch) checkRecords(r RecordRules, whole int) (Checked, error) {
 	var bad RecordsError
 	c := newScan(b, s, l)
 	for {
+		c.skim(&r, &checked)
 		var record scanned
 		more, err := c.next(&record)
 		if err != nil {
@@ -103,12 +117,10 @@ func (c *Checked) look(r *scanned) {
 
 // judge adds a record that breaks a topic's rule to the list.
 func (e *RecordsError) judge(r *RecordRules, record *scanned, index int) {
-	switch {
+	switch earliest, latest := r.timeRange(); {
 	case r.RequireKeys && record.nullKey:
 		e.add(ErrInvalidRecord, index, "required message key is missing: the topic is compacted, it keeps the newest record of each key")
-	case r.LogAppendTime || record.timestamp == -1:
-	case r.BeforeMax > 0 && record.timestamp < r.Now-r.BeforeMax.Milliseconds(),
-		r.AfterMax > 0 && record.timestamp > r.Now+r.AfterMax.Milliseconds():
+	case record.timestamp != -1 && (record.timestamp < earliest || record.timestamp > latest):
 		e.add(ErrTimestamp, index, fmt.Sprintf("timestamp %d is out of range at %d", record.timestamp, r.Now))
 	}
 }
