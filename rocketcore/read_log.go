@@ -2,10 +2,10 @@ package rocketcore
 
 import (
 	"fmt"
-	"math/bits"
 	"slices"
 	"sync"
 
+	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -40,8 +40,8 @@ type loader struct {
 type reading struct {
 	picked  []place
 	found   []Found
-	before  []int64   // see eachLogged
-	buffers []*[]byte // taken from readBuffers
+	before  []int64 // see eachLogged
+	buffers []*memory.Block
 }
 
 var readings = sync.Pool{New: func() any { return new(reading) }}
@@ -51,7 +51,7 @@ const keptBatches = 1024
 
 func (r *reading) release() {
 	for _, b := range r.buffers {
-		readBuffers[bufferClass(len(*b))].Put(b)
+		b.Release()
 	}
 	if cap(r.picked) > keptBatches {
 		*r = reading{buffers: r.buffers}
@@ -62,17 +62,6 @@ func (r *reading) release() {
 	r.picked, r.found, r.buffers = r.picked[:0], r.found[:0], r.buffers[:0]
 	readings.Put(r)
 }
-
-// readBuffers holds buffers by size: 4 KiB and its doubles, up to 1 MiB.
-var readBuffers [bufferClasses]sync.Pool
-
-const (
-	smallestBuffer = 12 // as a power of two
-	bufferClasses  = 9
-)
-
-// bufferClass is the place in readBuffers of the smallest buffers that hold n bytes.
-func bufferClass(n int) int { return max(bits.Len(uint(n-1))-smallestBuffer, 0) }
 
 // load reads and verifies batches. On an error it returns those before it; the error only if there are none.
 func (l *loader) load(places []place) ([]Found, error) {
@@ -160,17 +149,12 @@ func (s *Store) together(places []place) int {
 
 // buffer returns memory for n bytes.
 func (l *loader) buffer(n int) []byte {
-	class := bufferClass(n)
-	if l.memory == nil || class >= bufferClasses {
+	if l.memory == nil {
 		return make([]byte, n)
 	}
-	b, ok := readBuffers[class].Get().(*[]byte)
-	if !ok {
-		b = new([]byte)
-		*b = make([]byte, 1<<(smallestBuffer+class))
-	}
+	b := new(memory.Block)
 	l.memory.buffers = append(l.memory.buffers, b)
-	return (*b)[:n:n]
+	return b.Allocate(n)
 }
 
 // loadTogether reads places that lie side by side, and adds what stands there to out.
