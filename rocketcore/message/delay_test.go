@@ -46,7 +46,13 @@ func TestDue(t *testing.T) {
 		"seconds for ever": {properties{"TIMER_DELAY_SEC": "9223372036854775807"}, math.MaxInt64, 0},
 		"ms for ever":      {properties{"TIMER_DELAY_MS": "9223372036854775807"}, math.MaxInt64, 0},
 	} {
-		due, level, err := levels.Due(func(name string) (string, bool) { v, ok := tt.properties[name]; return v, ok }, now)
+		due, level, err := levels.Due(func(name string) (string, bool) {
+			if !Delays(name) {
+				t.Errorf("Due asks for %s, but a send with that alone is not looked at", name)
+			}
+			v, ok := tt.properties[name]
+			return v, ok
+		}, now)
 		if err != nil || due != tt.due || level != tt.level {
 			t.Errorf("%s: due %d, level %d, %v; want %d, %d", name, due, level, err, tt.due, tt.level)
 		}
