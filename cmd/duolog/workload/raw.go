@@ -20,7 +20,7 @@ import (
 )
 
 // A raw load sends and fetches whole batches by Kafka's protocol, and handles no single record. A client library takes more time for a record than a
-// broker does; on the broker's machine it hides what the broker could do for clients elsewhere. A raw load tries nothing again.
+// broker does; on the broker's machine it hides what the broker could do for clients elsewhere. A raw load sends no batch again.
 
 // A share is partitions of one topic that one node leads, and that fit into one request.
 type share struct {
@@ -40,6 +40,9 @@ func (b *kafkaBroker) shares(ctx context.Context, topics []string, most int) ([]
 	for _, t := range found.Sorted() {
 		led := map[int32][]int32{}
 		for _, p := range t.Partitions.Sorted() {
+			if p.Leader < 0 {
+				return nil, fmt.Errorf("topic %s partition %d: %w", t.Topic, p.Partition, kerr.LeaderNotAvailable)
+			}
 			led[p.Leader] = append(led[p.Leader], p.Partition)
 		}
 		for _, leader := range slices.Sorted(maps.Keys(led)) {
@@ -67,8 +70,30 @@ type rawProducer struct {
 	progress *Progress
 }
 
-// writeRaw is write for a raw load.
-func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (time.Duration, error) {
+// writeRaw is write for a raw load. When a partition's leader changes, as they do in a new cluster, it looks the leaders up and goes on with new producers.
+func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (took time.Duration, err error) {
+	for giveUp := time.Now().Add(patience); ; time.Sleep(busyWait) {
+		before := p.Records.Load()
+		spent, err := b.writeToLeaders(ctx, p, b.options.Time-took)
+		if took += spent; p.Records.Load() > before {
+			giveUp = time.Now().Add(patience)
+		}
+		if !leaderChanged(err) || time.Now().After(giveUp) || took >= b.options.Time && p.Records.Load() == 0 {
+			return took, err
+		}
+		if took >= b.options.Time {
+			return took, nil
+		}
+		p.trouble.note(err.Error())
+	}
+}
+
+func leaderChanged(err error) bool {
+	return errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.LeaderNotAvailable)
+}
+
+// writeToLeaders writes for some time to the nodes that lead now.
+func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting time.Duration) (time.Duration, error) {
 	o := b.options
 	batch := cmp.Or(o.Batch, kafkaBatch)
 	shares, err := b.shares(ctx, o.topics(), max(min(cmp.Or(o.Request, kafkaRequest), inFlightBytes/rawRequests)/batch, 1))
@@ -98,11 +123,11 @@ func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (time.Duration,
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f, began := &failures{stop: cancel}, time.Now()
-	late := time.AfterFunc(o.Time+lastAnswers, func() { cancel(errDone) })
+	late := time.AfterFunc(lasting+lastAnswers, func() { cancel(errDone) })
 	defer late.Stop()
 	var all sync.WaitGroup
 	for _, r := range producers {
-		all.Go(func() { f.note(r.write(ctx, began.Add(o.Time))) })
+		all.Go(func() { f.note(r.write(ctx, began.Add(lasting))) })
 	}
 	all.Wait()
 	return time.Since(began), failed(ctx)
