@@ -2,11 +2,14 @@ package nullbroker
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"maps"
+	"math"
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,18 +23,23 @@ type kafkaFront struct {
 	mu        sync.Mutex // held while a request is handled
 	topics    map[string]*topic
 	producers int64
+	log       *Log // nil: nothing is kept
 }
 
 // A topic knows how many records each partition was sent.
 type topic struct {
 	sent  []int64
+	kept  []queue       // by the bare broker
 	batch message.Batch // the largest that came, which all fetches get; it is replaced, never changed
 }
 
 // end is a partition's, in whole batches.
 func (t *topic) end(partition int32) int64 {
-	if t == nil || t.batch == nil || !t.has(partition) {
+	if !t.has(partition) {
 		return 0
+	}
+	if t.batch == nil {
+		return t.sent[partition]
 	}
 	count := int64(t.batch.Count())
 	return (t.sent[partition] + count - 1) / count * count
@@ -42,15 +50,18 @@ func (t *topic) has(partition int32) bool { return t != nil && uint(partition) <
 // fetchVersion is the last without sessions.
 const fetchVersion = 6
 
-func newKafka() (*kafka.Server, error) {
-	k := &kafkaFront{topics: map[string]*topic{}}
+func newKafka(log *Log) (*kafka.Server, error) {
+	k := &kafkaFront{topics: map[string]*topic{}, log: log}
 	var rows []kafka.API
-	serve := func(key kmsg.Key, from, to int16, answer func(*kafka.Request) kafka.Response) {
+	handle := func(key kmsg.Key, from, to int16, reply kafka.Handler) {
 		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, ReuseRequest: key == kmsg.Produce, Handle: func(r *kafka.Request) kafka.Reply {
 			k.mu.Lock()
 			defer k.mu.Unlock()
-			return kafka.Now(answer(r))
+			return reply(r)
 		}})
+	}
+	serve := func(key kmsg.Key, from, to int16, answer func(*kafka.Request) kafka.Response) {
+		handle(key, from, to, func(r *kafka.Request) kafka.Reply { return kafka.Now(answer(r)) })
 	}
 	serve(kmsg.ApiVersions, 0, 3, func(*kafka.Request) kafka.Response {
 		answer := kmsg.NewPtrApiVersionsResponse()
@@ -66,8 +77,8 @@ func newKafka() (*kafka.Server, error) {
 	serve(kmsg.Metadata, 1, 9, k.metadata)
 	serve(kmsg.CreateTopics, 2, 5, k.createTopics)
 	serve(kmsg.ListOffsets, 1, 6, k.listOffsets)
-	serve(kmsg.Produce, 3, 9, k.produce)
-	serve(kmsg.Fetch, fetchVersion, fetchVersion, k.fetch)
+	handle(kmsg.Produce, 3, 9, k.produce)
+	handle(kmsg.Fetch, fetchVersion, fetchVersion, k.fetch)
 	table, err := kafka.NewTable(rows)
 	if err != nil {
 		return nil, err
@@ -103,7 +114,7 @@ func (k *kafkaFront) createTopics(r *kafka.Request) kafka.Response {
 	answer := kmsg.NewPtrCreateTopicsResponse()
 	for _, t := range r.Body.(*kmsg.CreateTopicsRequest).Topics {
 		if k.topics[t.Topic] == nil {
-			k.topics[t.Topic] = &topic{sent: make([]int64, max(t.NumPartitions, 1))}
+			k.topics[t.Topic] = &topic{sent: make([]int64, max(t.NumPartitions, 1)), kept: make([]queue, max(t.NumPartitions, 1))}
 		}
 		answer.Topics = append(answer.Topics, kmsg.CreateTopicsResponseTopic{Topic: t.Topic})
 	}
@@ -129,8 +140,9 @@ func (k *kafkaFront) listOffsets(r *kafka.Request) kafka.Response {
 	return answer
 }
 
-func (k *kafkaFront) produce(r *kafka.Request) kafka.Response {
+func (k *kafkaFront) produce(r *kafka.Request) kafka.Reply {
 	answer := kmsg.NewPtrProduceResponse()
+	var last *round
 	for _, sent := range r.Body.(*kmsg.ProduceRequest).Topics {
 		t, told := k.topics[sent.Topic], kmsg.ProduceResponseTopic{Topic: sent.Topic}
 		for _, p := range sent.Partitions {
@@ -138,7 +150,10 @@ func (k *kafkaFront) produce(r *kafka.Request) kafka.Response {
 			if batch := message.Batch(p.Records); t.has(p.Partition) && len(batch) > message.BatchHeaderBytes {
 				at.ErrorCode, at.BaseOffset = 0, t.sent[p.Partition]
 				t.sent[p.Partition] += int64(batch.Count())
-				if len(batch) > len(t.batch) {
+				if k.log != nil {
+					binary.BigEndian.PutUint64(batch, uint64(at.BaseOffset))
+					last = k.log.append(&t.kept[p.Partition], t.sent[p.Partition], batch, r.Memory)
+				} else if len(batch) > len(t.batch) {
 					t.batch = bytes.Clone(batch)
 				}
 			}
@@ -146,33 +161,77 @@ func (k *kafkaFront) produce(r *kafka.Request) kafka.Response {
 		}
 		answer.Topics = append(answer.Topics, told)
 	}
-	return answer
+	if last == nil {
+		return kafka.Now(answer)
+	}
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return answer, last.wait(ctx) })
+}
+
+// fetch answers at once. The bare broker waits until it has something to say.
+func (k *kafkaFront) fetch(r *kafka.Request) kafka.Reply {
+	asked := r.Body.(*kmsg.FetchRequest)
+	if k.log == nil {
+		answer, _, _ := k.read(asked) // only a log fails
+		return kafka.Now(answer)
+	}
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
+		for late := time.After(time.Duration(asked.MaxWaitMillis) * time.Millisecond); ; {
+			grown := k.log.grown.Next()
+			k.mu.Lock()
+			answer, bytes, err := k.read(asked)
+			k.mu.Unlock()
+			if bytes > 0 || err != nil {
+				return answer, err
+			}
+			select {
+			case <-grown:
+			case <-late:
+				return answer, nil
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	})
+}
+
+// read writes the answer to a fetch by hand, because kmsg would copy the batches. It counts their bytes.
+func (k *kafkaFront) read(r *kmsg.FetchRequest) (answer fetched, bytes int, err error) {
+	be := binary.BigEndian
+	answer = fetched{be.AppendUint32(make([]byte, 4), uint32(len(r.Topics)))} // behind the throttle time
+	for _, asked := range r.Topics {
+		t := k.topics[asked.Topic]
+		head := append(be.AppendUint16(nil, uint16(len(asked.Topic))), asked.Topic...)
+		answer = append(answer, be.AppendUint32(head, uint32(len(asked.Partitions))))
+		for _, p := range asked.Partitions {
+			var batches [][]byte
+			if k.log == nil || !t.has(p.Partition) {
+				batches = t.repeat(&p)
+			} else if batches, err = k.log.read(&t.kept[p.Partition], p.FetchOffset, math.MaxInt, int64(p.PartitionMaxBytes)); err != nil {
+				return nil, 0, err
+			}
+			end, size := t.end(p.Partition), 0
+			for _, b := range batches {
+				size += len(b)
+			}
+			head := be.AppendUint16(be.AppendUint32(nil, uint32(p.Partition)), 0)
+			head = be.AppendUint64(be.AppendUint64(head, uint64(end)), uint64(end)) // high watermark, last stable offset
+			head = be.AppendUint32(be.AppendUint64(head, 0), 0)                     // log start offset, no aborted transactions
+			answer, bytes = append(append(answer, be.AppendUint32(head, uint32(size))), batches...), bytes+size
+		}
+	}
+	return answer, bytes, nil
 }
 
 // offsetBytes of a batch are its base offset, which its checksum leaves out.
 const offsetBytes = 8
 
-// fetch writes its answer by hand, because kmsg would copy the batches.
-func (k *kafkaFront) fetch(r *kafka.Request) kafka.Response {
-	be, topics := binary.BigEndian, r.Body.(*kmsg.FetchRequest).Topics
-	answer := fetched{be.AppendUint32(make([]byte, 4), uint32(len(topics)))} // behind the throttle time
-	for _, asked := range topics {
-		t := k.topics[asked.Topic]
-		head := append(be.AppendUint16(nil, uint16(len(asked.Topic))), asked.Topic...)
-		answer = append(answer, be.AppendUint32(head, uint32(len(asked.Partitions))))
-		for _, p := range asked.Partitions {
-			var batches net.Buffers
-			end, size := t.end(p.Partition), 0
-			for at := p.FetchOffset; at < end && (size == 0 || size+len(t.batch) <= int(p.PartitionMaxBytes)); at += int64(t.batch.Count()) {
-				batches, size = append(batches, be.AppendUint64(nil, uint64(at)), t.batch[offsetBytes:]), size+len(t.batch)
-			}
-			head := be.AppendUint16(be.AppendUint32(nil, uint32(p.Partition)), 0)
-			head = be.AppendUint64(be.AppendUint64(head, uint64(end)), uint64(end)) // high watermark, last stable offset
-			head = be.AppendUint32(be.AppendUint64(head, 0), 0)                     // log start offset, no aborted transactions
-			answer = append(append(answer, be.AppendUint32(head, uint32(size))), batches...)
-		}
+// repeat gives a fetch the topic's one batch as often as it fits.
+func (t *topic) repeat(p *kmsg.FetchRequestTopicPartition) (pieces [][]byte) {
+	end, size := t.end(p.Partition), 0
+	for at := p.FetchOffset; at < end && (size == 0 || size+len(t.batch) <= int(p.PartitionMaxBytes)); at += int64(t.batch.Count()) {
+		pieces, size = append(pieces, binary.BigEndian.AppendUint64(nil, uint64(at)), t.batch[offsetBytes:]), size+len(t.batch)
 	}
-	return answer
+	return pieces
 }
 
 // fetched is the answer to a fetch, as a kafka.Gatherer.

@@ -3,6 +3,7 @@ package nullbroker
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"sync"
 
 	"github.com/duolog/duolog/internal/memory"
@@ -14,6 +15,7 @@ type rocketFront struct {
 	mu     sync.Mutex // held while a request is handled
 	topics map[string]*rocketTopic
 	member string
+	log    *Log // nil: nothing is kept
 }
 
 const (
@@ -23,10 +25,13 @@ const (
 
 type rocketTopic struct {
 	sent    [queues]int64
-	message []byte // the first that came, as all pulls get it
+	kept    [queues]queue // by the bare broker
+	message []byte        // the first that came, which all pulls of the null broker get
 }
 
-func newRocketMQ() *rocketFront { return &rocketFront{topics: map[string]*rocketTopic{}} }
+func newRocketMQ(log *Log) *rocketFront {
+	return &rocketFront{topics: map[string]*rocketTopic{}, log: log}
+}
 
 func (f *rocketFront) topic(name string) *rocketTopic {
 	if f.topics[name] == nil {
@@ -38,17 +43,21 @@ func (f *rocketFront) topic(name string) *rocketTopic {
 // Closed has nothing to forget.
 func (*rocketFront) Closed(*remoting.Conn) {}
 
-// Handle answers at once, and with success to what it does not know.
+// Handle answers with success to what it does not know.
 func (f *rocketFront) Handle(r *remoting.Request) remoting.Answer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	answer, err := r.Answer(remoting.Success, ""), error(nil)
 	switch fields := r.Reader(); remoting.RequestCode(r.Code) {
 	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage:
-		err = f.send(r, answer)
+		var last *round
+		if last, err = f.send(r, answer); last != nil {
+			return remoting.Deferred(func(context.Context) *remoting.Command { return answer }).After(last).ReuseRequest()
+		}
 	case remoting.PullMessage:
-		if err = f.pull(r, answer); err == nil && len(answer.Body) == 0 {
-			return remoting.Hold(func(ctx context.Context) *remoting.Command { <-ctx.Done(); return nil })
+		var h remoting.PullHeader
+		if h, err = remoting.DecodePull(r.Command); err == nil {
+			return f.pull(&h, answer)
 		}
 	case remoting.GetRouteInfoByTopic:
 		answer.Body = remoting.TopicRoute{
@@ -75,47 +84,106 @@ func (f *rocketFront) Handle(r *remoting.Request) remoting.Answer {
 // maxBatch is more messages than any benchmark sends at a time.
 const maxBatch = 1 << 16
 
-func (f *rocketFront) send(r *remoting.Request, answer *remoting.Command) error {
+// send returns the round that the answer has to wait for, if the messages are kept.
+func (f *rocketFront) send(r *remoting.Request, answer *remoting.Command) (last *round, err error) {
 	h, err := remoting.DecodeSend(r.Command)
 	items := []remoting.BatchItem{{Body: r.Body, Properties: h.Properties}}
 	if err == nil && h.Batch {
 		items, err = remoting.DecodeBatch(r.Body, maxBatch)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	t := f.topic(h.Topic)
-	if t.message == nil {
-		m := remoting.Message{Topic: h.Topic, Body: items[0].Body, Properties: items[0].Properties, BornTime: h.BornTime, StoreTime: h.BornTime}
-		t.message, err = m.AppendTo(nil)
-	}
-	sent := &t.sent[uint32(h.QueueID)%queues]
+	t, q := f.topic(h.Topic), uint32(h.QueueID)%queues
 	answer.Fields = make(remoting.Fields, 0, 5)
-	answer.Field("msgId", remoting.OffsetMessageID(r.Conn.Local(), *sent)).IntField("queueId", int64(h.QueueID)).IntField("queueOffset", *sent).
+	answer.Field("msgId", remoting.OffsetMessageID(r.Conn.Local(), t.sent[q])).IntField("queueId", int64(h.QueueID)).IntField("queueOffset", t.sent[q]).
 		Field("MSG_REGION", "DefaultRegion").BoolField("TRACE_ON", true)
-	*sent += int64(len(items))
-	return err
+	for i := 0; i < len(items) && (f.log != nil || t.message == nil); i++ {
+		m := remoting.Message{
+			Topic: h.Topic, QueueID: h.QueueID, QueueOffset: t.sent[q] + int64(i), Body: items[i].Body, Properties: items[i].Properties,
+			BornTime: h.BornTime, StoreTime: h.BornTime,
+		}
+		block := new(memory.Block)
+		if t.message, err = m.AppendTo(block.Allocate(m.Size())[:0]); err != nil {
+			return nil, err
+		}
+		if f.log != nil {
+			last = f.log.append(&t.kept[q], m.QueueOffset+1, t.message, block)
+			block.Release()
+		}
+	}
+	t.sent[q] += int64(len(items))
+	return last, nil
+}
+
+// pull holds a pull that finds nothing. Only the bare broker ever answers such a one.
+func (f *rocketFront) pull(h *remoting.PullHeader, answer *remoting.Command) remoting.Answer {
+	if f.read(h, answer) {
+		return remoting.Reply(answer)
+	}
+	return remoting.Hold(func(ctx context.Context) *remoting.Command {
+		for f.log != nil && ctx.Err() == nil {
+			grown := f.log.grown.Next()
+			f.mu.Lock()
+			found := f.read(h, answer)
+			f.mu.Unlock()
+			if found {
+				return answer
+			}
+			select {
+			case <-grown:
+			case <-ctx.Done():
+			}
+		}
+		<-ctx.Done()
+		return nil
+	})
+}
+
+// read completes the answer to a pull, unless there is nothing to say.
+func (f *rocketFront) read(h *remoting.PullHeader, answer *remoting.Command) bool {
+	t, q := f.topic(h.Topic), uint32(h.QueueID)%queues
+	count := max(min(int64(h.MaxMessages), t.sent[q]-h.Offset), 0)
+	if count == 0 {
+		return false
+	}
+	answer.Memory = new(memory.Block)
+	if f.log == nil {
+		answer.Body = t.repeat(h, count, answer.Memory)
+	} else if found, err := f.log.read(&t.kept[q], h.Offset, int(count), math.MaxInt64); err != nil {
+		answer.Code, answer.Remark = int32(remoting.SystemError), err.Error()
+	} else if count = int64(len(found)); count == 0 {
+		return false
+	} else {
+		answer.Body = joined(found, answer.Memory)
+	}
+	answer.IntField("suggestWhichBrokerId", 0).IntField("nextBeginOffset", h.Offset+count).IntField("minOffset", 0).IntField("maxOffset", t.sent[q])
+	return true
+}
+
+func joined(messages [][]byte, block *memory.Block) []byte {
+	size := 0
+	for _, m := range messages {
+		size += len(m)
+	}
+	body := block.Allocate(size)[:0]
+	for _, m := range messages {
+		body = append(body, m...)
+	}
+	return body
 }
 
 // Where an encoded message has its queue and its offset there.
 const queueAt, offsetAt = 12, 20
 
-func (f *rocketFront) pull(r *remoting.Request, answer *remoting.Command) error {
-	h, err := remoting.DecodePull(r.Command)
-	if err != nil {
-		return err
-	}
-	t := f.topic(h.Topic)
-	end := t.sent[uint32(h.QueueID)%queues]
-	count := max(min(int64(h.MaxMessages), end-h.Offset), 0)
-	answer.Memory = new(memory.Block)
-	answer.Body = answer.Memory.Allocate(int(count) * len(t.message))
+// repeat gives a pull the topic's one message so many times.
+func (t *rocketTopic) repeat(h *remoting.PullHeader, count int64, block *memory.Block) []byte {
+	body := block.Allocate(int(count) * len(t.message))
 	for i := range count {
-		m := answer.Body[int(i)*len(t.message):]
+		m := body[int(i)*len(t.message):]
 		copy(m, t.message)
 		binary.BigEndian.PutUint32(m[queueAt:], uint32(h.QueueID))
 		binary.BigEndian.PutUint64(m[offsetAt:], uint64(h.Offset+i))
 	}
-	answer.IntField("suggestWhichBrokerId", 0).IntField("nextBeginOffset", h.Offset+count).IntField("minOffset", 0).IntField("maxOffset", end)
-	return nil
+	return body
 }

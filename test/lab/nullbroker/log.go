@@ -1,0 +1,192 @@
+package nullbroker
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"sort"
+	"sync"
+	"syscall"
+
+	"github.com/duolog/duolog/internal/memory"
+	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/internal/vfs"
+)
+
+// Log is the bare broker's one file. What comes while a round is written goes into the next round. The file is a ring that was written once before
+// and stays mapped: a write needs no new page, a sync no journal, and a read no system call. Nothing is checked, and nothing could be recovered.
+type Log struct {
+	file   vfs.File
+	mapped []byte
+	syncs  bool
+	work   notify.Signal
+	grown  notify.Broadcast
+
+	mu     sync.Mutex // guards what follows, and all queues
+	next   *round
+	end    int64 // of what was appended; a position lies in the file at its remainder
+	stored int64 // of what was written, and synced if it is to be
+}
+
+// A round is what one write and one sync serve.
+type round struct {
+	log    *Log
+	pieces []piece
+	done   chan struct{}
+	then   []func(quick bool)
+}
+
+type piece struct {
+	at     int64
+	bytes  []byte
+	memory *memory.Block // where they lie
+}
+
+// A queue knows where its batches or messages are.
+type queue []entry
+
+type entry struct {
+	at, size int64
+	end      int64 // the offset behind it
+}
+
+// fillStep is what the file is filled by. The kernel would cache larger writes in larger pages, which small syncs then pay for.
+const fillStep = 64 << 10
+
+// NewLog makes a file of a size. With syncs, nothing is answered or read before it is synced.
+func NewLog(name string, size int64, syncs bool) (_ *Log, err error) {
+	l := &Log{syncs: syncs, work: notify.NewSignal()}
+	if l.file, err = (vfs.Disk{}).Create(name); err != nil {
+		return nil, err
+	}
+	zeros := make([]byte, fillStep)
+	for at := int64(0); at < size && err == nil; at += fillStep {
+		_, err = l.file.WriteAt(zeros, at)
+	}
+	if err = errors.Join(err, l.file.Sync()); err == nil {
+		l.mapped, err = mapFile(name, size)
+	}
+	if err != nil {
+		return nil, errors.Join(err, l.file.Close())
+	}
+	return l, nil
+}
+
+func mapFile(name string, size int64) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // the mapping stays
+	return syscall.Mmap(int(f.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_SHARED)
+}
+
+// append adds bytes to a queue, which then ends at an offset. It holds their memory until they are written.
+func (l *Log) append(q *queue, end int64, bytes []byte, memory *memory.Block) *round {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	size, ring := int64(len(bytes)), int64(len(l.mapped))
+	if left := ring - l.end%ring; size > left {
+		l.end += left
+	}
+	if l.next == nil {
+		l.next = &round{log: l, done: make(chan struct{})}
+		l.work.Notify()
+	}
+	memory.Hold()
+	l.next.pieces = append(l.next.pieces, piece{l.end, bytes, memory})
+	*q = append(*q, entry{l.end, size, end})
+	l.end += size
+	return l.next
+}
+
+// Then makes a round a remoting.Event.
+func (r *round) Then(f func(quick bool)) {
+	r.log.mu.Lock()
+	over := r.pieces == nil
+	if !over {
+		r.then = append(r.then, f)
+	}
+	r.log.mu.Unlock()
+	if over {
+		f(true)
+	}
+}
+
+func (r *round) wait(ctx context.Context) error {
+	select {
+	case <-r.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// run writes round after round until ctx ends.
+func (l *Log) run(ctx context.Context) error {
+	for {
+		select {
+		case <-l.work:
+		case <-ctx.Done():
+			return l.file.Close()
+		}
+		l.mu.Lock()
+		r, end := l.next, l.end
+		l.next = nil
+		l.mu.Unlock()
+		if err := l.write(r.pieces); err != nil {
+			return errors.Join(err, l.file.Close())
+		}
+		l.mu.Lock()
+		l.stored, r.pieces = end, nil
+		l.mu.Unlock()
+		close(r.done)
+		for _, f := range r.then {
+			f(true)
+		}
+		l.grown.Notify()
+	}
+}
+
+// write takes one call for the pieces, and one more where the ring begins again.
+func (l *Log) write(pieces []piece) error {
+	ring, buffers := int64(len(l.mapped)), make([][]byte, 0, len(pieces))
+	from := pieces[0].at
+	for i, p := range pieces {
+		if buffers = append(buffers, p.bytes); i+1 < len(pieces) && pieces[i+1].at/ring == from/ring {
+			continue
+		}
+		if _, err := l.file.WriteVAt(buffers, from%ring); err != nil {
+			return err
+		}
+		buffers, from = buffers[:0], pieces[min(i+1, len(pieces)-1)].at
+	}
+	for _, p := range pieces {
+		p.memory.Release()
+	}
+	if !l.syncs {
+		return nil
+	}
+	return l.file.SyncData()
+}
+
+var errOverwritten = errors.New("the bare broker's file is too small: what is to be read was overwritten")
+
+// read returns what is stored of a queue from an offset on, up to so many entries and bytes. It returns one entry in any case, if there is one.
+func (l *Log) read(q *queue, from int64, most int, bytes int64) ([][]byte, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ring, entries := int64(len(l.mapped)), (*q)[sort.Search(len(*q), func(i int) bool { return (*q)[i].end > from }):]
+	if len(entries) > 0 && entries[0].at < l.end-ring {
+		return nil, errOverwritten
+	}
+	found := slices.Grow([][]byte(nil), min(most, len(entries), 32))
+	for _, e := range entries {
+		if bytes -= e.size; e.at >= l.stored || len(found) == most || bytes < 0 && len(found) > 0 {
+			break
+		}
+		found = append(found, l.mapped[e.at%ring:][:e.size])
+	}
+	return found, nil
+}
