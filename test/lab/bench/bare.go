@@ -6,7 +6,9 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -15,12 +17,13 @@ import (
 
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/test/harness/node"
 )
 
 // bareLimits measures loops that do nothing but a broker's system calls.
 func (s settings) bareLimits() (string, error) {
 	var b strings.Builder
-	b.WriteString("### The machine's own limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a step, ms |\n|---|---|---|\n")
+	b.WriteString("### The machine's own limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a step, ms | time in steps that stall, % |\n|---|---|---|---|\n")
 	for _, loop := range []struct {
 		name string
 		run  func() (pace, error)
@@ -28,12 +31,15 @@ func (s settings) bareLimits() (string, error) {
 		{"append 8 MiB to a file, `fsync`", func() (pace, error) { return s.diskLoop(8 << 20) }},
 		{"append 64 KiB to a file, `fsync`", func() (pace, error) { return s.diskLoop(64 << 10) }},
 		{"write 24 KiB over older bytes, `fdatasync`, as duolog does for 20 small messages", s.overwriteLoop},
+		{"… while all CPUs are busy", busy(s.overwriteLoop)},
 		{"write 4 MiB past the page cache, `fdatasync`", s.directLoop},
+		{"… while all CPUs are busy", busy(s.directLoop)},
 		{"write 1 MiB to a loopback socket, read it", s.loopbackLoop},
-		{"send a cached file to that socket by `sendfile`, as Apache Kafka does", func() (pace, error) { return s.fileLoop(sendFile) }},
-		{"the same by `pread`, CRC-32C and `write`, as duolog does", func() (pace, error) { return s.fileLoop(sendChecked()) }},
+		{"send a cached file to that socket by `sendfile`, as Apache Kafka does", func() (pace, error) { return s.fileLoop(sendFile, false) }},
+		{"the same by `pread`, CRC-32C and `write`, as duolog does", func() (pace, error) { return s.fileLoop(sendChecked(), false) }},
+		{"send a file that is in no cache by `sendfile`", func() (pace, error) { return s.fileLoop(sendFile, true) }},
 	} {
-		rates, tails := make([]float64, s.rounds), make([]float64, s.rounds)
+		rates, tails, stalls := make([]float64, s.rounds), make([]float64, s.rounds), make([]float64, s.rounds)
 		for i := range rates {
 			syscall.Sync()
 			var p pace
@@ -44,10 +50,10 @@ func (s settings) bareLimits() (string, error) {
 			if err != nil && !errors.Is(err, errors.ErrUnsupported) { // then its rate is 0
 				return "", err
 			}
-			rates[i], tails[i] = p.mbPerSecond, p.p99.Seconds()*1000
+			rates[i], tails[i], stalls[i] = p.mbPerSecond, p.p99.Seconds()*1000, 100*p.stalled
 		}
-		fmt.Fprintf(&b, "| %s | %.0f (%.0f to %.0f) | %.1f (%.1f to %.1f) |\n", loop.name,
-			median(rates), slices.Min(rates), slices.Max(rates), median(tails), slices.Min(tails), slices.Max(tails))
+		fmt.Fprintf(&b, "| %s | %.0f (%.0f to %.0f) | %.1f (%.1f to %.1f) | %.0f |\n", loop.name,
+			median(rates), slices.Min(rates), slices.Max(rates), median(tails), slices.Min(tails), slices.Max(tails), median(stalls))
 	}
 	return b.String(), nil
 }
@@ -56,6 +62,27 @@ func (s settings) bareLimits() (string, error) {
 type pace struct {
 	mbPerSecond float64
 	p99         time.Duration // of a step
+	stalled     float64       // the share of the time that went into steps which took by stall longer than the median
+}
+
+const stall = 5 * time.Millisecond
+
+// busy runs a loop beside processes that take whatever CPU time it leaves. A virtual machine may have to pay its disk's work out of the same time.
+func busy(loop func() (pace, error)) func() (pace, error) {
+	return func() (pace, error) {
+		for range runtime.NumCPU() {
+			cmd := exec.Command("nice", "-n", "19", "sh", "-c", "while :; do :; done")
+			cmd.SysProcAttr = node.DieWithParent()
+			if err := cmd.Start(); err != nil {
+				return pace{}, err
+			}
+			defer func() {
+				_ = cmd.Process.Kill() // it would go on for ever
+				_ = cmd.Wait()
+			}()
+		}
+		return loop()
+	}
 }
 
 // repeat times a step that moves so many bytes.
@@ -72,7 +99,13 @@ func (s settings) repeat(size int, step func([]byte) error) (pace, error) {
 		steps, sum = append(steps, took), sum+took
 	}
 	slices.Sort(steps)
-	return pace{float64(len(steps)) * float64(size) / 1e6 / sum.Seconds(), steps[len(steps)*99/100]}, nil
+	var stalled time.Duration
+	for _, took := range steps {
+		if took > steps[len(steps)/2]+stall {
+			stalled += took
+		}
+	}
+	return pace{float64(len(steps)) * float64(size) / 1e6 / sum.Seconds(), steps[len(steps)*99/100], stalled.Seconds() / sum.Seconds()}, nil
 }
 
 func (s settings) diskLoop(size int) (pace, error) {
@@ -182,8 +215,9 @@ func sendChecked() fileSender {
 	}
 }
 
-// fileLoop sends a file again and again that is in the kernel's cache, and too large for the processor's.
-func (s settings) fileLoop(send fileSender) (rate pace, err error) {
+// fileLoop sends a file again and again that is in the kernel's cache, and too large for the processor's. A cold one leaves the cache
+// before each time.
+func (s settings) fileLoop(send fileSender, cold bool) (rate pace, err error) {
 	const steps = 512
 	f, err := os.CreateTemp(s.dir, "bare-")
 	if err != nil {
@@ -196,9 +230,16 @@ func (s settings) fileLoop(send fileSender) (rate pace, err error) {
 			return pace{}, err
 		}
 	}
-	step := int64(0)
+	if err := f.Sync(); err != nil {
+		return pace{}, err
+	}
+	step := int64(-1)
 	return s.socketLoop(func(out net.Conn) error {
-		step++
+		if step++; cold && step%steps == 0 {
+			if err := node.DropCaches(f.Name()); err != nil {
+				return err
+			}
+		}
 		return send(out, f, step%steps*socketStep)
 	})
 }

@@ -36,6 +36,7 @@ type settings struct {
 	// Of Versus alone.
 	cache    string
 	document string
+	pgo      string
 	home     *clients.Home
 }
 

@@ -24,9 +24,9 @@ import (
 
 // javaPrograms lets Apache RocketMQ's own benchmark programs drive it, us and the null broker in turns.
 func (s settings) javaPrograms(ctx context.Context) (text string, err error) {
-	contenders := []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, ourAsync, ourSync, null}
+	contenders := []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, ourAsync, ourSync, bareSync, null}
 	t := table{part: part{
-		title: "RocketMQ's own benchmark programs", servers: contenders, pairs: slices.Concat(defaults, []pair{limit(3)}),
+		title: "RocketMQ's own benchmark programs", servers: contenders, pairs: slices.Concat(defaults, []pair{{bareSync.name, 3, 0}, limit(4)}),
 		method: "Each program runs until it has compiled itself, and ten seconds more, which count. Apache RocketMQ has a turn beforehand to warm up.",
 	}}
 	servers, stop, err := s.enterAll(ctx, &t)
@@ -36,6 +36,9 @@ func (s settings) javaPrograms(ctx context.Context) (text string, err error) {
 	defer func() { err = errors.Join(err, stop()) }()
 	for _, p := range programs {
 		for i := 0; p.backlog && i < len(servers); i++ {
+			if !servers[i].takes(&p.load) {
+				continue
+			}
 			if err := preload(ctx, servers[i].nameServer); err != nil {
 				return "", fmt.Errorf("%s: %w", servers[i].name, err)
 			}
@@ -58,9 +61,12 @@ type program struct {
 }
 
 var programs = []program{
-	{load{name: "send 1000 B, 64 threads that wait", args: words("Producer -t bench -w 64 -s 1000")}, false, sendRate, 4},
+	{load{name: "send 1000 B, 64 threads that wait", args: words("Producer -t bench -w 64 -s 1000"), bare: true}, false, sendRate, 4},
 	{load{name: "push consumer, 100 B sent in batches of 32", args: words("Consumer -t backlog -p false")}, true, consumeRate, 3},
 }
+
+// compiling is how long a program runs before the ten seconds that count.
+func (p *program) compiling() time.Duration { return time.Duration(p.line-1) * 10 * time.Second }
 
 // What the programs print every ten seconds, of the nine before: what was acknowledged or consumed, and not what failed.
 var (
@@ -76,10 +82,8 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 	for turn := -1; turn < s.rounds*len(servers); turn++ {
 		i := max(turn, 0) % len(servers)
 		v := servers[i]
-		args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp", s.home.RocketMQ + "/*",
-			"org.apache.rocketmq.example.benchmark." + p.args[0], "-n", v.nameServer}, p.args[1:])
-		if p.backlog {
-			args = append(args, "-g", fmt.Sprint("bench", turn+1))
+		if !v.takes(&p.load) {
+			continue
 		}
 		syscall.Sync()
 		if v == apache {
@@ -90,7 +94,7 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 		if err != nil {
 			return nil, err
 		}
-		m, err := p.run(ctx, v, args)
+		m, err := p.run(ctx, v, s.javaArgs(p, v, turn+1))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", v.name, err)
 		}
@@ -99,6 +103,16 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 		}
 	}
 	return runs, nil
+}
+
+// javaArgs start a program. Each turn of a consumer has a group of its own.
+func (s settings) javaArgs(p *program, v *server, turn int) []string {
+	args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp", s.home.RocketMQ + "/*",
+		"org.apache.rocketmq.example.benchmark." + p.args[0], "-n", v.nameServer}, p.args[1:])
+	if p.backlog {
+		args = append(args, "-g", fmt.Sprint("bench", turn))
+	}
+	return args
 }
 
 // resume lets Apache RocketMQ go on, and waits until its name server, which may have given it up meanwhile, knows it again.

@@ -14,7 +14,10 @@ import (
 )
 
 // The null broker takes its turns beside the real ones. It shows how far ahead of the originals any broker can be with this client on this machine.
+// The bare broker shows that of one which keeps messages in a file, and does nothing else.
 var (
+	bareAsync   = contender{"bare broker", bareBroker()}
+	bareSync    = contender{"bare broker that syncs", bareBroker("-sync")}
 	null        = contender{nullName, nullBroker}
 	securedNull = contender{nullName, securedNullBroker}
 )
@@ -24,9 +27,28 @@ const nullName = "null broker"
 // limit is the column of the null broker, which is a part's last server, against its first.
 func limit(place int) pair { return pair{"limit: " + nullName, place, 0} }
 
-// takes says that a server can run a load. The null broker has no disk, and no consumer gets from it what a producer has sent.
+// limits are the columns of a part's last three servers, from this place on, against its first.
+func limits(place int) []pair {
+	return []pair{{bareAsync.name, place, 0}, {bareSync.name, place + 1, 0}, limit(place + 2)}
+}
+
+// takes says that a server runs a load. The null broker has no disk, and no consumer gets from it what a producer has sent.
 func (v *server) takes(l *load) bool {
-	return v.name != nullName || !l.cold && (l.args[0] == "produce" || l.args[0] == "consume")
+	switch v.name {
+	case nullName:
+		return !l.cold && l.args[0] != "latency" && l.args[0] != "delay"
+	case bareAsync.name:
+		return l.bare
+	case bareSync.name:
+		return l.bare && l.args[0] != "consume"
+	}
+	return true
+}
+
+func bareBroker(flags ...string) starter {
+	return func(ctx context.Context, s settings) (*server, error) {
+		return startNull(ctx, append(flags, "-log", filepath.Join(s.dir, "log"))...)
+	}
 }
 
 func nullBroker(ctx context.Context, _ settings) (*server, error) { return startNull(ctx) }
@@ -59,7 +81,7 @@ func startNull(ctx context.Context, flags ...string) (*server, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	v := &server{name: nullName, kafka: at[0], nameServer: at[1], pids: []int{cmd.Process.Pid}, stop: func() error {
+	v := &server{name: nullName, sham: true, kafka: at[0], nameServer: at[1], pids: []int{cmd.Process.Pid}, stop: func() error {
 		err := cmd.Process.Kill()
 		_ = cmd.Wait() // it says that it was killed
 		return err

@@ -14,6 +14,7 @@ type load struct {
 	half    bool     // at half of what the slowest server manages
 	warm    bool     // each server does it first until its rate is steady
 	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmMemory. If it writes, all topics go after each run
+	bare    bool     // the bare broker takes turns, too
 	flatOut bool     // its rate is given, but none that a server reaches: the one that it does reach is the result
 }
 
@@ -42,6 +43,7 @@ var defaults = []pair{{"neither syncs", 1, 0}, {"defaults: only duolog syncs", 2
 var (
 	ourAsync    = contender{ours + ", `flush=async`", ourNodes(1, "--flush=async")}
 	ourSync     = contender{ours, ourNodes(1)}
+	ourCluster  = contender{ours, ourNodes(clusterNodes)}
 	apacheKafka = contender{"Apache Kafka", kafkaNodes(1)}
 	secured     = []contender{
 		{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()},
@@ -57,10 +59,14 @@ var (
 	produceOne   = load{name: "produce 1000 B, 1 producer", args: words("produce --topic large"), warm: true, bulk: true}
 	produceMany  = load{name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16"), bulk: true}
 	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16"), bulk: true}
-	produceRead  = load{name: "produce 1000 B while a consumer reads", args: words("latency --topic latency --rate 1e8 --records 1000000"), bulk: true, flatOut: true}
+	produceRead  = load{name: "produce 1000 B while a consumer reads", args: words("latency --topic latency --rate 1e8 --records 1000000"), bulk: true, flatOut: true, bare: true}
 	consumeCold  = load{name: "consume 1000 B, in no cache", args: consume.args, cold: true, bulk: true}
-	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bulk: true}
-	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true}
+	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bulk: true, bare: true}
+	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true, bare: true}
+
+	send        = load{name: "send 1000 B, 64 threads that wait", args: words("produce -p rocketmq"), warm: true, bare: true}
+	sendAndPull = load{name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"), half: true, bare: true}
+	pull        = load{name: "consume 1000 B", args: words("consume -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true, bare: true}
 )
 
 // raw is a load without the client library's work for each record. It comes behind the load itself, which has filled the topic and warmed the servers.
@@ -72,8 +78,8 @@ func raw(l load) load {
 // Loads that write in bulk come before those that need a topic filled.
 var parts = []part{
 	{
-		name: "kafka", title: "Kafka's protocol", pairs: slices.Concat(promises, []pair{limit(4)}),
-		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync, null},
+		name: "kafka", title: "Kafka's protocol", pairs: slices.Concat(promises, limits(4)),
+		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync, bareAsync, bareSync, null},
 		loads: []load{
 			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany), raw(produceSmall),
 			consume, raw(consume), consumeCold,
@@ -111,12 +117,10 @@ var parts = []part{
 		},
 	},
 	{
-		name: "rocketmq", title: "RocketMQ's protocol", pairs: slices.Concat(promises, []pair{limit(4)}),
-		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync, null},
+		name: "rocketmq", title: "RocketMQ's protocol", pairs: slices.Concat(promises, limits(4)),
+		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync, bareAsync, bareSync, null},
 		loads: []load{
-			{name: "send 1000 B, 64 threads that wait", args: words("produce -p rocketmq"), warm: true},
-			{name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"), half: true},
-			{name: "consume 1000 B", args: words("consume -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true},
+			send, sendAndPull, pull,
 			{name: "delayed by 1 s, 500 a second", args: words("delay -p rocketmq --topic delay --rate 500 --delay 1s")},
 		},
 	},
@@ -133,8 +137,8 @@ var parts = []part{
 	{
 		name: "cluster", title: "Three nodes, three replicas, by Kafka's protocol",
 		method:  "The null broker is one process, and replicates nothing.",
-		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ours, ourNodes(clusterNodes)}, null},
-		pairs:   []pair{{"defaults: only duolog syncs", 1, 0}, limit(2)},
+		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ourAsync.name, ourNodes(clusterNodes, "--flush=async")}, ourCluster, null},
+		pairs:   slices.Concat(defaults, []pair{limit(3)}),
 		loads:   []load{produceOne, endToEnd, produceMany, produceSmall, raw(produceSmall), consume},
 	},
 }

@@ -31,6 +31,12 @@ type crowd struct {
 	rss        int64 // after the restart
 }
 
+// spread is the generator's arguments for a load over so many queues.
+func spread(count int, load []string) []string {
+	return append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
+		"--partitions", fmt.Sprint(min(count, topicQueues))}, load...)
+}
+
 // overQueues lets the same load over few and over many queues take turns, and returns the runs by server, count and round.
 func (s settings) overQueues(ctx context.Context, servers []*server, counts []int, load []string) ([][][]measured, error) {
 	runs := make([][][]measured, len(servers))
@@ -43,8 +49,7 @@ func (s settings) overQueues(ctx context.Context, servers []*server, counts []in
 				if err := warmMemory(); err != nil {
 					return nil, err
 				}
-				m, err := s.bench(ctx, v, append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
-					"--partitions", fmt.Sprint(min(count, topicQueues)), "--time", s.duration.String()}, load...)...)
+				m, err := s.bench(ctx, v, timed(spread(count, load), s.duration)...)
 				if err != nil {
 					return nil, err
 				}

@@ -23,7 +23,8 @@ type table struct {
 
 // slowest is the lowest rate of a load.
 func (t *table) slowest(row int) float64 {
-	return slices.MinFunc(medians(t.runs[row]), func(a, b measured) int { return cmp.Compare(a.PerSecond, b.PerSecond) }).PerSecond
+	ran := slices.DeleteFunc(medians(t.runs[row]), func(m measured) bool { return m.What == "" })
+	return slices.MinFunc(ran, func(a, b measured) int { return cmp.Compare(a.PerSecond, b.PerSecond) }).PerSecond
 }
 
 // paced says that the rate was given, and the latency is the result.

@@ -19,10 +19,12 @@ import (
 type server struct {
 	name                    string
 	kafka, nameServer, grpc string   // addresses, as far as it has them
+	http                    []string // of our nodes
 	open                    string   // where kafka is secured: an address of Kafka's protocol that is not
 	flags                   []string // that the generator needs to connect
 	clientBy                []string // the command that runs the generator, if it is pinned
 	jvm                     bool
+	sham                    bool   // it is the null broker or the bare one
 	dir                     string // its files
 	pids                    []int  // of its nodes
 	stop                    func() error
@@ -59,7 +61,7 @@ func serverOf(nodes ...*node.Node) *server {
 	first := nodes[0]
 	v := &server{name: ours, kafka: first.Kafka, nameServer: first.NameServer, grpc: first.GRPC, stop: func() error { return node.StopAll(nodes) }}
 	for _, n := range nodes {
-		v.pids = append(v.pids, n.PID())
+		v.pids, v.http = append(v.pids, n.PID()), append(v.http, n.HTTP)
 	}
 	return v
 }

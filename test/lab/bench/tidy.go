@@ -27,7 +27,7 @@ const (
 // tidy deletes a server's topics, and waits until their files are gone. A run writes gigabytes. Were they kept, the disk would fill up, and later
 // runs would get blocks that a virtual disk has never stored, at a tenth of the speed.
 func (v *server) tidy(ctx context.Context) (err error) {
-	if v.name == nullName {
+	if v.sham {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, tidyPatience)

@@ -85,16 +85,8 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 			if !servers[i].takes(&l) {
 				continue
 			}
-			if l.cold {
-				if err := node.DropCaches(servers[i].dir); err != nil {
-					return nil, err
-				}
-			}
-			if l.bulk {
-				syscall.Sync() // else the memory is cold again when the disk is idle
-				if err := warmMemory(); err != nil {
-					return nil, err
-				}
+			if err := l.coolAndWarm(servers[i]); err != nil {
+				return nil, err
 			}
 			m, err := s.bench(ctx, servers[i], args...)
 			if err != nil {
@@ -111,6 +103,20 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 		}
 	}
 	return runs, nil
+}
+
+// coolAndWarm takes a server's files out of the cache and touches free memory, as far as this load wants it.
+func (l *load) coolAndWarm(v *server) error {
+	if l.cold {
+		if err := node.DropCaches(v.dir); err != nil {
+			return err
+		}
+	}
+	if !l.bulk {
+		return nil
+	}
+	syscall.Sync() // else the memory is cold again when the disk is idle
+	return warmMemory()
 }
 
 // tidy removes what runs have written, if this load writes in bulk.
@@ -133,6 +139,9 @@ func (m *measured) log(what string, v *server) {
 // prepare writes what a load reads, and warms the servers up.
 func (s settings) prepare(ctx context.Context, servers []*server, l load) error {
 	for _, v := range servers {
+		if !v.takes(&l) {
+			continue
+		}
 		if l.fill != nil {
 			if _, err := s.bench(ctx, v, timed(l.fill, time.Hour)...); err != nil {
 				return err

@@ -18,7 +18,7 @@ func Versus(ctx context.Context, args []string) (err error) {
 	for _, p := range parts {
 		names = append(names, p.name)
 	}
-	names = append(names, "java", "queues", "limits")
+	names = append(names, "java", "queues", "limits", "profiles")
 	var s settings
 	f := s.flags("versus")
 	f.StringVar(&s.cache, "cache", ".cache/conformance", "where Apache Kafka and Apache RocketMQ are installed")
@@ -26,6 +26,7 @@ func Versus(ctx context.Context, args []string) (err error) {
 	f.DurationVar(&s.duration, "time", 3*time.Second, "how long each load lasts; a second needs up to 4 GB of disk")
 	f.IntVar(&s.rounds, "rounds", 3, "how often the servers take turns at each load")
 	f.StringVar(&s.only, "only", "", "only these parts, comma separated: "+strings.Join(names, ", "))
+	f.StringVar(&s.pgo, "pgo", "", "file for the sum of all profiles, by which the compiler optimises")
 	_ = f.Parse(args) // ends the program if it fails
 	if !slices.ContainsFunc(names, s.wants) {
 		return fmt.Errorf("-only %s: the parts are %s", s.only, strings.Join(names, ", "))
@@ -62,6 +63,8 @@ func (s settings) section(ctx context.Context, name string) (string, error) {
 		return c.markdown(), err
 	case "limits":
 		return s.bareLimits()
+	case "profiles":
+		return s.profiles(ctx)
 	}
 	t, err := s.compare(ctx, parts[slices.IndexFunc(parts, func(p part) bool { return p.name == name })])
 	if err != nil {
