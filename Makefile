@@ -4,6 +4,8 @@ GO        ?= go
 BIN       := bin/duolog
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS   := -s -w -X main.version=$(VERSION)
+# The profile by which the compiler optimises; see docs/decisions/profile-guided-builds.md. PGO=off builds without it.
+PGO       ?= cmd/duolog/cpu.pprof
 FUZZTIME  ?= 10m
 SEEDS     ?= 500
 ROUNDS    ?= 20
@@ -30,7 +32,7 @@ help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## compile bin/duolog, one static binary
-	GOWORK=off CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/duolog
+	GOWORK=off CGO_ENABLED=0 $(GO) build -trimpath -pgo $(PGO) -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/duolog
 
 run: build ## start a node on 127.0.0.1 with its data in ./data
 	$(BIN) start
@@ -114,6 +116,9 @@ N         ?= 10000
 PEERSFLAGS ?=
 bench-peers: build ## Apache Kafka, Apache RocketMQ and us under the same loads in turns; writes the tables of docs/benchmarks.md
 	$(GO) run ./test/lab versus -binary $(BIN) $(PEERSFLAGS)
+
+pgo: build ## profile nodes under the loads of make bench-peers, for docs/benchmarks.md and for the compiler
+	$(GO) run ./test/lab versus -binary $(BIN) -only profiles -pgo $(PGO) $(PEERSFLAGS)
 
 GIB       ?= 1
 COMPACTIONFLAGS ?=

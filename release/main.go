@@ -100,7 +100,7 @@ const alone = "GOWORK=off"
 func (r *release) build(system, processor string) ([]byte, error) {
 	name := filepath.Join(r.to, "duolog.building")
 	defer func() { _ = os.Remove(name) }() // it is in the archives
-	c := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.version="+r.version, "-o", name, "./cmd/duolog")
+	c := exec.Command("go", "build", "-trimpath", "-pgo", "cmd/duolog/cpu.pprof", "-ldflags", "-s -w -X main.version="+r.version, "-o", name, "./cmd/duolog")
 	c.Env = append(os.Environ(), alone, "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 	if out, err := c.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build for %s/%s: %w\n%s", system, processor, err, out)
