@@ -126,7 +126,7 @@ func (c *scan) skimHeaders(b []byte, at, end int, checked *Checked) bool {
 const shortBytes, shortMost = 3, 1 << 20
 
 // shortVarint reads a zigzag number at a place, behind which there are more than shortBytes, and returns where it ends. A number that is not short
-// comes out below -shortMost. The compiler inlines this, just.
+// comes out below -shortMost. It has to stay small enough for the compiler to inline it.
 func shortVarint(b []byte, at int) (n, behind int) {
 	w := int(binary.LittleEndian.Uint32(b[at:]))
 	n, behind = w&0x7f, at+1
