@@ -253,12 +253,12 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 	if err != nil {
 		return nil, err
 	}
-	l.ctx, l.end = context.WithCancelCause(h.ctx)
-	h.mu.Lock()
-	l.machine.opts, h.leading = h.opts, l // they may have changed meanwhile
-	h.mu.Unlock()
 	h.counters.loads.Inc()
 	h.log.Info("coordinating groups", "groups", l.machine.Len(), "term", term)
+	l.ctx, l.end = context.WithCancelCause(h.ctx)
+	h.mu.Lock()
+	l.machine.opts, h.leading = h.opts, l // they may have changed meanwhile; from here on the machine needs mu
+	h.mu.Unlock()
 	h.decide(func(l *leadership) Effects { return l.machine.Settle(now) })
 	return l, nil
 }
