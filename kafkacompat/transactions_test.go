@@ -159,8 +159,8 @@ func TestTransactionTimeouts(t *testing.T) {
 			break
 		}
 	}
-	if err := client.EndTransaction(t.Context(), kgo.TryCommit); !errors.Is(err, kerr.InvalidTxnState) && !errors.Is(err, kerr.ProducerFenced) {
-		t.Errorf("it is committed after it was aborted: %v", err)
+	if err := client.EndTransaction(t.Context(), kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) {
+		t.Errorf("a commit after the time-out: %v, want PRODUCER_FENCED", err)
 	}
 }
 

@@ -44,6 +44,10 @@ func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 		err = ErrConcurrent // it is about the next transaction
 	case (t.state == Ongoing || t.state == Empty) && !current, !again && !current:
 		err = ErrFenced
+	case again && r.Commit && (t.state == PrepareAbort || t.state == CompleteAbort):
+		// The coordinator has aborted it, after its time-out or for another client. Kafka Streams goes on after this error, and dies of
+		// ErrInvalidState (KAFKA-20785).
+		err = ErrFenced
 	case t.state.ending() && r.Commit == (t.state == PrepareCommit):
 		err = ErrConcurrent
 	case t.state == Ongoing, t.state != Ongoing && !t.state.ending() && current && !r.Commit:

@@ -50,6 +50,7 @@ var Differences = []Difference{
 	{"DescribeTransactions", "some transactions", ".*ErrorCode", "NOT_COORDINATOR", "TRANSACTIONAL_ID_NOT_FOUND", "Kafka has no coordinators for transactions before somebody has looked for one"},
 	{"DescribeTopicPartitions", "topics", ".*AuthorizedOperations", "", "-2147483648", "nothing may be done with a topic that is not there"},
 	{"ElectLeaders", "an unknown kind", "Topics.*", "", "", "a request that is wrong as a whole is refused as a whole"},
+	{"EndTxn", ".*it commits what it has aborted", "ErrorCode", "INVALID_TXN_STATE", "PRODUCER_FENCED", "the answer of a newer Kafka than the one compared with (KAFKA-20785): programs can go on after it"},
 	{"Fetch", "(beyond the end|from a negative offset|.*: one out of range is added|.*: an offset out of range is there, too|.*: from below the start)", ".*(HighWatermark|LastStableOffset|LogStartOffset)", "-1", "", "with OFFSET_OUT_OF_RANGE the bounds are told, so that nobody has to ask"},
 	{"Fetch", ".*: the session goes on", "answered", "at once", "after its wait", "an error that a session has told, and that nobody asks about anew, is no reason to answer early: clients would fetch without end"},
 	{"Fetch", "a negative number of bytes", ".*", "", "", "Kafka fails inside; here it is as good as none, which brings one batch"},
