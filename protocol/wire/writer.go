@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/internal/nowait"
 )
 
@@ -33,10 +34,8 @@ type queued struct {
 	size     int64
 }
 
-const (
-	copyBytes  = 16 << 10 // pieces up to this size are gathered in the write buffer; larger ones are written from where they lie
-	writeBytes = 1 << 20  // at most so much per deadline
-)
+// Replies up to copyBytes are gathered in the write buffer; larger ones are written in steps.
+const copyBytes = 16 << 10
 
 // Send queues a reply that is ready. It waits while the queue is over its bounds, at most until the writer finds that
 // the client does not read. The bytes belong to the connection from now on.
@@ -160,7 +159,8 @@ func (c *Conn) hasRoom(size int64) bool {
 // writeBuffer gathers small replies into one write.
 type writeBuffer struct {
 	bytes   []byte
-	scratch []byte // for Deferred
+	scratch []byte      // for Deferred
+	pieces  net.Buffers // for the steps of large replies; empty
 }
 
 var writeBuffers = sync.Pool{New: func() any {
@@ -259,43 +259,42 @@ func callDeferred(reply Deferred, scratch []byte) (made Reply, err error) {
 	return reply(scratch)
 }
 
-// gather copies small pieces into the buffer and writes large ones from where they lie.
+// gather copies a small reply into the buffer, and writes a large one.
 func (c *Conn) gather(buf *writeBuffer, pieces net.Buffers) error {
-	for i := 0; i < len(pieces); i++ {
-		if len(pieces[i]) > copyBytes {
-			return c.writeLarge(buf, pieces[i:])
+	size := sizeOf(pieces)
+	if size > copyBytes {
+		return c.writeLarge(buf, pieces)
+	}
+	if len(buf.bytes)+int(size) > copyBytes {
+		if err := c.flush(buf); err != nil {
+			return err
 		}
-		if len(buf.bytes)+len(pieces[i]) > copyBytes {
-			if err := c.flush(buf); err != nil {
-				return err
-			}
-		}
-		buf.bytes = append(buf.bytes, pieces[i]...)
+	}
+	for _, piece := range pieces {
+		buf.bytes = append(buf.bytes, piece...)
 	}
 	return nil
 }
 
 // writeLarge writes what is buffered and all pieces, in steps that each have their own deadline.
 func (c *Conn) writeLarge(buf *writeBuffer, pieces net.Buffers) error {
-	step := net.Buffers{buf.bytes}
-	room := writeBytes
+	var block memory.Block
+	s := step{pieces: buf.pieces, joined: block.Allocate(joinedBytes)[:0]}
+	defer func() {
+		s.reset()
+		block.Release()
+		buf.bytes, buf.pieces = buf.bytes[:0], s.pieces
+	}()
+	s.add(buf.bytes) // an empty step has room for it
 	for _, piece := range pieces {
-		for len(piece) > 0 {
-			n := min(len(piece), room)
-			step = append(step, piece[:n])
-			piece = piece[n:]
-			if room -= n; room > 0 {
-				continue
-			}
-			if err := c.writeStep(step); err != nil {
+		for piece = s.add(piece); len(piece) > 0; piece = s.add(piece) {
+			if err := c.writeStep(s.pieces); err != nil {
 				return err
 			}
-			step, room = step[:0], writeBytes
+			s.reset()
 		}
 	}
-	err := c.writeStep(step)
-	buf.bytes = buf.bytes[:0]
-	return err
+	return c.writeStep(s.pieces)
 }
 
 func (c *Conn) flush(buf *writeBuffer) error {
@@ -310,17 +309,14 @@ func (c *Conn) flush(buf *writeBuffer) error {
 	return c.wrote(int64(n), err)
 }
 
-func (c *Conn) writeStep(step net.Buffers) error {
-	if len(step) == 0 {
-		return nil
-	}
+func (c *Conn) writeStep(pieces net.Buffers) error {
 	if err := c.beginWrite(); err != nil {
 		return err
 	}
 	if c.cork != nil {
-		return c.wrote(c.cork.writeThrough(c.stream, step))
+		return c.wrote(c.cork.writeThrough(c.stream, pieces))
 	}
-	return c.wrote(nowait.WriteBuffers(c.stream, step))
+	return c.wrote(nowait.WriteBuffers(c.stream, pieces))
 }
 
 func (c *Conn) beginWrite() error {

@@ -1,0 +1,59 @@
+package wire
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"net"
+	"testing"
+	"time"
+)
+
+// recordingSocket keeps what is written. It is no TCP socket, so each piece is a write.
+type recordingSocket struct {
+	net.Conn
+	bytes         []byte
+	writes, steps int
+}
+
+func (r *recordingSocket) Write(p []byte) (int, error) {
+	r.bytes, r.writes = append(r.bytes, p...), r.writes+1
+	return len(p), nil
+}
+
+func (r *recordingSocket) SetWriteDeadline(time.Time) error {
+	r.steps++
+	return nil
+}
+
+// A reply of 3 MB leaves whole and in few steps, whatever its pieces are. Java's producer makes batches of up to 16 KiB.
+func TestLargeRepliesLeaveInFewSteps(t *testing.T) {
+	want := make([]byte, 3e6)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
+	for _, tc := range []struct {
+		sizes         []int // of the pieces, in turns
+		steps, writes int   // at most
+	}{
+		{[]int{3e6}, 3, 4},
+		{[]int{16 << 10}, 3, 190},
+		{[]int{40, 0, 16000}, 3, 380},
+		{[]int{100}, 46, 46},
+		{[]int{1, joinBelow - 1}, 46, 46},
+		{[]int{joinBelow, 7, 7, writeBytes - 1}, 3, 12},
+	} {
+		const buffered = 10
+		var pieces net.Buffers
+		for rest := want[buffered:]; len(rest) > 0; {
+			n := min(tc.sizes[len(pieces)%len(tc.sizes)], len(rest))
+			pieces, rest = append(pieces, rest[:n]), rest[n:]
+		}
+		socket := &recordingSocket{}
+		c := &Conn{listener: &Listener{count: newCounters(nil, "")}, socket: socket, stream: socket}
+		buf := &writeBuffer{bytes: bytes.Clone(want[:buffered])}
+		if err := c.gather(buf, pieces); err != nil || len(buf.bytes) > 0 || !bytes.Equal(socket.bytes, want) {
+			t.Errorf("pieces of %v: %d bytes have left, which are not the reply: %v", tc.sizes, len(socket.bytes), err)
+		}
+		if socket.steps > tc.steps || socket.writes > tc.writes {
+			t.Errorf("pieces of %v: %d steps and %d writes, want at most %d and %d", tc.sizes, socket.steps, socket.writes, tc.steps, tc.writes)
+		}
+	}
+}
