@@ -375,7 +375,7 @@ var sections = []Section{
 		Doc: "The size of a file of the commitlog, which holds records of many topics. A change takes effect with the next file.",
 	}, {
 		Name: "log.read.ahead.enable", field: denial(func(o *Options) *bool { return &o.NoReadAhead }),
-		Doc:     "Let Linux read ahead in the segments of the commitlog. Switch it off if consumers read few, scattered old messages.",
+		Doc:     "Read ahead in the segments of the commitlog. Switch it off if consumers read few, scattered old messages.",
 		Aliases: []Alias{{Name: "dataReadAheadEnable"}},
 	}, {
 		Name: "log.direct.write.enable", field: denial(func(o *Options) *bool { return &o.NoDirectWrites }),

@@ -68,7 +68,7 @@ func (l *Log) segmentOptions(generation int) segment.Options {
 		FS: l.cfg.FS, Dir: path.Join(l.generationDir(generation), "log"), UID: [16]byte(l.cfg.UID),
 		SegmentBytes: wholeBlocks(l.segmentBytes.Load()), Spare: l.opt.SpareSegments, TailBytes: l.opt.TailBytes,
 		BootID: l.opt.BootID, Foreground: l.opt.Foreground, Logger: l.logger, Now: l.opt.Now, NoReadAhead: l.noReadAhead.Load,
-		RingBytes: 2 * l.opt.TailBytes, NoDirect: l.noDirect.Load, DirectBytes: l.counters.direct,
+		RingBytes: 2 * l.opt.TailBytes, NoDirect: l.noDirect.Load, DirectBytes: l.counters.direct, HugePageBytes: l.counters.hugePages,
 	}
 	if l.cfg.Opening != nil {
 		o.Checking = &l.cfg.Opening.checking

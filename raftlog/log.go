@@ -120,6 +120,7 @@ func prepare(cfg Config) (*Log, error) {
 	l.inbox = newInbox(l.opt.OverlapBytes)
 	l.times = newTimes(cfg.Metrics)
 	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes that were written past the page cache.")
+	l.counters.hugePages = cfg.Metrics.Counter("duolog_log_huge_page_bytes_total", "Bytes that were read from the disk in huge pages, for readers that lag.")
 	l.ctx, l.stop = context.WithCancelCause(context.Background())
 	if err := l.openFiles(); err != nil {
 		return nil, fmt.Errorf("log %s: %w", cfg.Dir, err)

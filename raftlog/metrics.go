@@ -13,7 +13,7 @@ type counters struct {
 	syncs                  atomic.Int64
 	checkpoints            atomic.Int64
 	snapshots              atomic.Int64
-	direct                 metrics.Counter // bytes
+	direct, hugePages      metrics.Counter // bytes
 }
 
 // times are how long the steps of a write take, for Config.Metrics.

@@ -129,6 +129,7 @@ type diskFile struct {
 	raw syscall.RawConn
 
 	alwaysWaits atomic.Bool // the system can't be asked for what is cached alone
+	noHugePages atomic.Bool // it is no HugePager after all
 }
 
 func openDisk(name string, flag int) (File, error) {

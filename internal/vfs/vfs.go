@@ -78,6 +78,19 @@ type ReadAheader interface {
 	SetReadAhead(on bool) error
 }
 
+// HugePage is the size of the largest pages of the page cache.
+const HugePage = 2 << 20
+
+// HugePager is a File that can be cached in huge pages. One of them costs the kernel a tenth of what as many small ones do.
+//
+// errors.ErrUnsupported, from either method, says that this system can't do it.
+type HugePager interface {
+	// Cached says whether the page cache has all of so many bytes, which are more than none. It reads nothing.
+	Cached(off, size int64) (bool, error)
+	// LoadHugePage reads HugePage bytes into the page cache. They lie within the file, and begin at a multiple of HugePage.
+	LoadHugePage(off int64) error
+}
+
 // DirectBlock is the unit of direct writes: offset, length and the address in memory are multiples of it.
 const DirectBlock = 4096
 

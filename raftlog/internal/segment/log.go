@@ -27,6 +27,7 @@ type Log struct {
 	round   round // owned by the holder of writeMu
 	direct  direct
 	traffic traffic
+	huge    hugeReads
 
 	mu sync.RWMutex
 	state

@@ -37,6 +37,8 @@ type Options struct {
 	NoDirect func() bool
 	// DirectBytes counts what is written past the page cache; it may be nil.
 	DirectBytes interface{ Add(float64) }
+	// HugePageBytes counts what is loaded into the page cache in huge pages; it may be nil.
+	HugePageBytes interface{ Add(float64) }
 	// Accept looks at what Open has found before Open changes anything. Its error is Open's, and the next Open finds the
 	// same.
 	Accept func(Recovered) error

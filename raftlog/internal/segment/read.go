@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/internal/vfs"
 )
 
 const (
@@ -291,26 +292,30 @@ func (l *Log) read(s *segment, buf []byte, off int64) (int, error) {
 	if l.direct.read(s.head.sequence, off, buf) {
 		return len(buf), nil
 	}
-	if l.behind(s, off) > l.o.RingBytes {
-		l.traffic.lagging.Add(int64(len(buf)))
-	}
 	file, err := l.files.acquire(s)
 	if err != nil {
 		return 0, err
 	}
 	defer l.files.release(s)
+	if end, after := l.extent(s); after > l.o.RingBytes-(end-off) {
+		l.traffic.lagging.Add(int64(len(buf)))
+		if after == 0 {
+			end -= max(l.o.RingBytes, 0) // what the ring has may be on its way to the disk
+		}
+		l.loadHugePages(file, s, off, min(off+int64(len(buf)), end-end%vfs.HugePage))
+	}
 	return file.ReadAt(buf, off)
 }
 
-// behind is how far an offset of a segment lies from the log's end. Beyond the segment before the tail it is not counted.
-func (l *Log) behind(s *segment, off int64) int64 {
+// extent is where a segment ends, and how much of the log comes after it. Beyond the segment before the tail that is not counted.
+func (l *Log) extent(s *segment) (end, after int64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	switch tail := l.tail.seg; {
 	case s == tail:
-		return s.end - off
+		return s.end, 0
 	case tail != nil && s.head.sequence+1 == tail.head.sequence:
-		return s.end - off + tail.end
+		return s.end, tail.end
 	}
-	return math.MaxInt64
+	return s.end, math.MaxInt64
 }

@@ -117,9 +117,12 @@ func (h *handles) take(s *segment, opened vfs.File) (vfs.File, error) {
 	h.tick++
 	s.handle.used = h.tick
 	s.handle.refs++
-	s.handle.advise(h.noReadAhead != nil && h.noReadAhead())
+	s.handle.advise(!h.readsAhead())
 	return s.handle.file, nil
 }
+
+// readsAhead says whether more may be read than is asked for.
+func (h *handles) readsAhead() bool { return h.noReadAhead == nil || !h.noReadAhead() }
 
 // release ends one acquire.
 func (h *handles) release(s *segment) {

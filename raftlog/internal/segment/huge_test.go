@@ -1,0 +1,144 @@
+package segment
+
+import (
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+
+	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/vfs"
+)
+
+// pageCache counts what the readers of one file cost its disk.
+type pageCache struct {
+	huge          map[int64]bool
+	all           bool // everything is cached
+	err           error
+	asked, missed int
+	work          int64 // bytes, with readCost for each read of the disk
+}
+
+func (c *pageCache) Cached(off, _ int64) (bool, error) {
+	c.asked++
+	return c.all || c.huge[off/vfs.HugePage], c.err
+}
+
+func (c *pageCache) LoadHugePage(off int64) error {
+	c.huge[off/vfs.HugePage] = true
+	c.work += vfs.HugePage + readCost
+	return nil
+}
+
+// read reads batches of one size, and returns what that would have cost a disk without huge pages.
+func (c *pageCache) read(h *hugeReads, sequence uint64, size int64, batches []int64) (plain int64) {
+	for _, n := range batches {
+		from, to := n*size, (n+1)*size
+		h.prepare(c, sequence, from, to)
+		if !c.all && (!c.huge[from/vfs.HugePage] || !c.huge[(to-1)/vfs.HugePage]) {
+			c.missed++
+			c.work += size + readCost
+		}
+		plain += size + readCost
+	}
+	return plain
+}
+
+// inTurns is every stride-th batch of a GiB, shuffled within 16 MiB as the queues of one consumer are.
+func inTurns(size, stride int64) (batches []int64) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for n := int64(0); n < 1<<30/size; n += stride {
+		batches = append(batches, n)
+	}
+	for rest := batches; len(rest) > 0; {
+		near := rest[:min(len(rest), int(max(16<<20/size/stride, 1)))]
+		random.Shuffle(len(near), func(i, j int) { near[i], near[j] = near[j], near[i] })
+		rest = rest[len(near):]
+	}
+	return batches
+}
+
+func TestHugePagesCostLittleMoreThanTheySave(t *testing.T) {
+	for _, tc := range []struct {
+		name         string
+		size, stride int64
+		allLoaded    bool
+	}{
+		{"a backlog of large batches", 1_000_000, 1, true},
+		{"a backlog of Java's batches", 16_000, 1, true},
+		{"half of such a log", 16_000, 2, true},
+		{"one message in twenty", 1000, 20, true},
+		{"one large batch in ten", 1_000_000, 10, false},
+		{"one message in a thousand", 1000, 1000, false},
+	} {
+		var h hugeReads
+		c := &pageCache{huge: map[int64]bool{}}
+		plain := c.read(&h, 1, tc.size, inTurns(tc.size, tc.stride))
+		if most := plain + plain/trialShare + maxUnused + int64(len(c.huge))*2*readCost; c.work > most || (c.missed == 0) != tc.allLoaded {
+			t.Errorf("%s: the disk does %d MiB of work for %d, and %d reads miss the cache", tc.name, c.work>>20, plain>>20, c.missed)
+		}
+		// Whatever came before, a backlog gets its huge pages soon.
+		c = &pageCache{huge: map[int64]bool{}}
+		batches := inTurns(16_000, 1)
+		if c.read(&h, 2, 16_000, batches); c.missed > len(batches)/10 {
+			t.Errorf("after %s: %d of %d reads miss the cache", tc.name, c.missed, len(batches))
+		}
+	}
+}
+
+func TestNothingIsLoadedWithoutNeed(t *testing.T) {
+	batches := inTurns(16_000, 1)
+	cached := &pageCache{all: true}
+	if cached.read(new(hugeReads), 1, 16_000, batches); cached.work > 0 || cached.asked > len(batches)/20 {
+		t.Errorf("%d reads of what is cached: %d questions, %d bytes of work", len(batches), cached.asked, cached.work)
+	}
+	refusing := &pageCache{err: errors.ErrUnsupported}
+	if plain := refusing.read(new(hugeReads), 1, 16_000, batches); refusing.work != plain {
+		t.Errorf("without huge pages: %d bytes of work for %d", refusing.work, plain)
+	}
+}
+
+// pagedFS has one page cache for all files.
+type pagedFS struct {
+	vfs.FS
+	cache *pageCache
+}
+
+func (p pagedFS) OpenReadWrite(name string) (vfs.File, error) {
+	return p.paged(p.FS.OpenReadWrite(name))
+}
+func (p pagedFS) Create(name string) (vfs.File, error) { return p.paged(p.FS.Create(name)) }
+
+func (p pagedFS) paged(f vfs.File, err error) (vfs.File, error) {
+	return struct {
+		vfs.File
+		*pageCache
+	}{f, p.cache}, err
+}
+
+// The log loads no page that is still written to, and none at all if it may not read ahead.
+func TestHugePagesOfALog(t *testing.T) {
+	cache, loaded := &pageCache{huge: map[int64]bool{}}, new(sum)
+	var off atomic.Bool
+	o := testOptions(pagedFS{vfs.NewMemory(), cache})
+	o.SegmentBytes, o.RingBytes, o.NoReadAhead, o.HugePageBytes = 16<<20, 1<<20, off.Load, loaded
+	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
+	must.OK(t, err)
+	defer l.Close()
+	all := make([]Entry, 26) // 6.5 MiB, of which a ring would hold the last one
+	for i := range all {
+		all[i] = entry(uint64(i)+2, 1, 256<<10)
+	}
+	must.OK(t, l.Append(nil, all))
+	for _, want := range []int64{0, 2 * vfs.HugePage} {
+		off.Store(want == 0)
+		for _, e := range all {
+			place, err := l.Locate(e.Index)
+			must.OK(t, err)
+			must.OK(t, l.ReadAt(place, 0, make([]byte, place.Length)))
+		}
+		if loaded.Load() != want || int64(len(cache.huge))*vfs.HugePage != want {
+			t.Errorf("%d bytes are counted, want %d; loaded are %v", loaded.Load(), want, cache.huge)
+		}
+	}
+}
