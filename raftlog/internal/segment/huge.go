@@ -13,7 +13,7 @@ const (
 	// readCost is what one more read costs a disk, in bytes that it could read instead.
 	readCost = 32 << 10
 	// maxUnused is how many loaded bytes may wait for a reader. The queues of one consumer drift that far apart.
-	maxUnused = 64 << 20
+	maxUnused = 128 << 20
 	// One part in trialShare of what misses the cache is spent on huge pages in any case: readers may have changed.
 	trialShare = 8
 	// knownPages is how many pages are remembered.
@@ -48,56 +48,73 @@ type hugePage struct {
 type knownPage struct {
 	hugePage
 	unused int64
-	loaded bool // else it was cached before
+	loaded chan struct{} // closed when its load has ended; nil: it was cached before
 }
 
 // prepare returns how many pages it has loaded for a read. What goes wrong is for that read to tell.
 func (h *hugeReads) prepare(file vfs.HugePager, sequence uint64, from, to int64) (loaded int) {
-	for size := int64(0); from < to; from += size {
+	for from < to {
 		page := hugePage{sequence, from / vfs.HugePage}
-		begin := page.number * vfs.HugePage
-		if size = min(to, begin+vfs.HugePage) - from; h.use(page, size) {
-			continue
-		}
-		cached, err := file.Cached(from, size)
-		if err != nil {
-			break
-		}
-		if h.meet(page, size, cached) && file.LoadHugePage(begin) == nil {
+		size := min(to, (page.number+1)*vfs.HugePage) - from
+		if h.preparePage(file, page, from, size) {
 			loaded++
 		}
+		from += size
 	}
 	return loaded
 }
 
-// use counts a read of a page, if that is a known one.
-func (h *hugeReads) use(page hugePage, size int64) (known bool) {
+// preparePage says whether it has loaded the page. It waits for another reader who does: a read before that would put small pages in the way.
+func (h *hugeReads) preparePage(file vfs.HugePager, page hugePage, from, size int64) bool {
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	p := h.place(page)
-	if p.hugePage != page || p.unused == 0 {
-		return false
+	loaded, known := h.use(page, size)
+	h.mu.Unlock()
+	if !known {
+		cached, err := file.Cached(from, size)
+		if err != nil {
+			return false
+		}
+		var mine bool
+		if loaded, mine = h.meet(page, size, cached); mine {
+			defer close(loaded)
+			return file.LoadHugePage(page.number*vfs.HugePage) == nil
+		}
 	}
-	saved := min(size+readCost, p.unused)
-	if p.unused -= saved; p.loaded {
-		h.unused = max(h.unused-saved, 0)
+	if loaded != nil {
+		<-loaded
 	}
-	return true
+	return false
 }
 
-// meet counts a read of a page that is not known, and says whether the page shall be loaded.
-func (h *hugeReads) meet(page hugePage, size int64, cached bool) (load bool) {
+// use counts a read of a page, if that is a known one. It needs mu.
+func (h *hugeReads) use(page hugePage, size int64) (loaded chan struct{}, known bool) {
+	p := h.place(page)
+	if p.hugePage != page || p.unused == 0 {
+		return nil, false
+	}
+	saved := min(size+readCost, p.unused)
+	if p.unused -= saved; p.loaded != nil {
+		h.unused = max(h.unused-saved, 0)
+	}
+	return p.loaded, true
+}
+
+// meet counts a read of a page that was not known, and says whether the caller shall load it.
+func (h *hugeReads) meet(page hugePage, size int64, cached bool) (loaded chan struct{}, mine bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if loaded, known := h.use(page, size); known { // another reader was quicker
+		return loaded, false
+	}
 	rest := vfs.HugePage - size
 	if !cached {
 		if h.unused = max(h.unused-(size+readCost)/trialShare, 0); h.unused+rest > maxUnused {
-			return false
+			return nil, false
 		}
-		h.unused += rest
+		h.unused, loaded = h.unused+rest, make(chan struct{})
 	}
-	*h.place(page) = knownPage{page, rest, !cached}
-	return !cached
+	*h.place(page) = knownPage{page, rest, loaded}
+	return loaded, !cached
 }
 
 // place is where a page is remembered. Half of the places lie between those of two segments that follow each other.

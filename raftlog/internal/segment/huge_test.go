@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
@@ -96,6 +97,37 @@ func TestNothingIsLoadedWithoutNeed(t *testing.T) {
 	if plain := refusing.read(new(hugeReads), 1, 16_000, batches); refusing.work != plain {
 		t.Errorf("without huge pages: %d bytes of work for %d", refusing.work, plain)
 	}
+}
+
+// slowCache ends a load when it is told to.
+type slowCache struct{ loads chan int64 }
+
+func (slowCache) Cached(int64, int64) (bool, error) { return false, nil }
+
+func (c slowCache) LoadHugePage(off int64) error {
+	c.loads <- off
+	return nil
+}
+
+func TestReadersOfOnePageWaitForOneLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h hugeReads
+		var prepared atomic.Int32
+		c := slowCache{make(chan int64)}
+		for i := range int64(4) {
+			go func() {
+				h.prepare(c, 1, vfs.HugePage+i*1000, vfs.HugePage+(i+1)*1000)
+				prepared.Add(1)
+			}()
+		}
+		if synctest.Wait(); prepared.Load() > 0 {
+			t.Errorf("%d readers go on during the load", prepared.Load())
+		}
+		off := <-c.loads
+		if synctest.Wait(); off != vfs.HugePage || prepared.Load() != 4 {
+			t.Errorf("%d readers go on after a load at %d", prepared.Load(), off)
+		}
+	})
 }
 
 // pagedFS has one page cache for all files.
