@@ -30,6 +30,7 @@ var commands = []struct {
 	{"bench", "measure a node, or two binaries in turns", bench.Run},
 	{"versus", "measure Apache Kafka, Apache RocketMQ and us under the same loads", bench.Versus},
 	{nullbroker.Command, "a broker that keeps nothing: the limit of a benchmark's client", nullbroker.Run},
+	{bench.KfakeCommand, "franz-go's broker, to compare with another one in Go", bench.Kfake},
 	{"compaction", "Apache Kafka and we compact the same records", bench.Compaction},
 	{"soak", "mixed load for an hour; memory, goroutines and disk must stay flat", runSoak},
 	{"starts", "start an empty node again and again", runStarts},

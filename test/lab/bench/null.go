@@ -2,12 +2,7 @@ package bench
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"time"
 
 	"github.com/duolog/duolog/test/harness/node"
 	"github.com/duolog/duolog/test/lab/nullbroker"
@@ -65,38 +60,11 @@ func securedNullBroker(ctx context.Context, s settings) (*server, error) {
 	return v, err
 }
 
-// startNull runs this program again as a null broker, whose CPU is then counted by itself.
 func startNull(ctx context.Context, flags ...string) (*server, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
 	at, err := node.FreeAddresses(2)
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(self, append([]string{nullbroker.Command, "-kafka", at[0], "-rocketmq", at[1]}, flags...)...)
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, node.DieWithParent()
-	cmd.Env = append(os.Environ(), "GOGC=400") // as a node with a small heap
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	v := &server{name: nullName, sham: true, kafka: at[0], nameServer: at[1], pids: []int{cmd.Process.Pid}, stop: func() error {
-		err := cmd.Process.Kill()
-		_ = cmd.Wait() // it says that it was killed
-		return err
-	}}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	for {
-		if conn, err := net.Dial("tcp", v.nameServer); err == nil { // the one that is bound last
-			return v, conn.Close()
-		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-			_ = v.stop() // it may be gone
-			return nil, fmt.Errorf("the %s takes no connections: %w", nullName, ctx.Err())
-		}
-	}
+	v := &server{name: nullName, sham: true, kafka: at[0], nameServer: at[1]}
+	return v, v.startLab(ctx, v.nameServer, append([]string{nullbroker.Command, "-kafka", v.kafka, "-rocketmq", v.nameServer}, flags...))
 }

@@ -86,6 +86,27 @@ var parts = []part{
 		},
 	},
 	{
+		name: "batches", title: "Batches of 16 KiB",
+		method:  "That is the most that Java's producer makes by default. In the other sections a batch has up to 1 MB, as franz-go's have.",
+		servers: []contender{apacheKafka, ourAsync, ourSync, null}, pairs: slices.Concat(defaults, []pair{limit(3)}),
+		loads: []load{
+			{name: "produce 1000 B, 1 producer", args: words("produce --topic large --batch 16384"), warm: true, bulk: true},
+			{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16 --batch 16384"), bulk: true},
+			{name: consume.name, args: consume.args, fill: words("produce --topic read --records 1000000 --batch 16384"), warm: true},
+			consumeCold,
+			{
+				name: "consume 64 partitions, in no cache", args: words("consume --topic wide"), cold: true, bulk: true,
+				fill: words("produce --topic wide --records 1000000 --batch 16384 --partitions 64"),
+			},
+		},
+	},
+	{
+		name: "go", title: "Another broker in Go",
+		method:  "kfake is franz-go's broker, here with files. It is made for tests: one process, no replicas.",
+		servers: []contender{{"kfake", kfakeNode()}, {"kfake, `SyncWrites`", kfakeNode("-sync")}, ourAsync, ourSync}, pairs: promises,
+		loads: []load{produceOne, produceMany, produceSmall, consume},
+	},
+	{
 		name: "tls", title: "TLS and permissions",
 		method:  "Clients show a certificate, and one of 1,000 rules allows each request.",
 		servers: slices.Concat(secured, []contender{{ours + ", open", ourNodes(1)}, securedNull}),

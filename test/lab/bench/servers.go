@@ -6,6 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
+	"os"
 	"os/exec"
 	"slices"
 	"syscall"
@@ -64,6 +66,39 @@ func serverOf(nodes ...*node.Node) *server {
 		v.pids, v.http = append(v.pids, n.PID()), append(v.http, n.HTTP)
 	}
 	return v
+}
+
+// startLab runs this program again as the server, whose CPU is then counted by itself. It waits for the address that is bound last.
+func (v *server) startLab(ctx context.Context, last string, args []string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(self, args...)
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, node.DieWithParent()
+	cmd.Env = append(os.Environ(), "GOGC=400") // as a node with a small heap
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	v.pids = []int{cmd.Process.Pid}
+	v.stop = func() error {
+		err := cmd.Process.Kill()
+		_ = cmd.Wait() // it says that it was killed
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for {
+		if conn, err := net.Dial("tcp", last); err == nil {
+			return conn.Close()
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			_ = v.stop() // it may be gone
+			return fmt.Errorf("%s takes no connections: %w", v.name, ctx.Err())
+		}
+	}
 }
 
 // command is the generator's command line for a load on this server.

@@ -46,7 +46,7 @@ func (v *server) tidy(ctx context.Context) (err error) {
 	if err = cmp.Or(err, deleted.Error()); err != nil {
 		return fmt.Errorf("%s: deleting topics: %w", v.name, err)
 	}
-	if !v.jvm { // only for now: during a run, retention would copy new records out of the segment that they share with deleted ones
+	if len(v.http) > 0 { // ours, and only for now: during a run, retention would copy new records out of the segment that they share with deleted ones
 		if err := alter(ctx, admin, kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("100")}); err != nil {
 			return err
 		}
