@@ -209,6 +209,32 @@ func TestWithoutDirectWrites(t *testing.T) {
 	}
 }
 
+// Writes of a middle size are direct ones only where the log waits for the device anyway.
+func TestTrafficCountsSyncs(t *testing.T) {
+	for _, c := range []struct {
+		bytes, syncEvery int
+		direct           bool
+	}{{200_000, 1, true}, {200_000, 200, false}, {1_000_000, 200, true}, {110_000, 1, false}} {
+		now := time.Unix(1_000_000, 0)
+		o, direct := testOptions(&directFS{FS: vfs.NewMemory()}), new(sum)
+		o.SegmentBytes, o.TailBytes, o.DirectBytes, o.Now = 32<<20, -1, direct, func() time.Time { return now }
+		l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
+		must.OK(t, err)
+		step := time.Duration(c.bytes) * time.Second / (1.1 * directRate)
+		for i := range int(2 * trafficWindow / step) {
+			now = now.Add(step)
+			must.OK(t, l.Append(nil, []Entry{entry(uint64(i)+2, 1, c.bytes)}))
+			if i%c.syncEvery == 0 {
+				must.OK(t, l.Sync())
+			}
+		}
+		if got := direct.Load(); got > 0 != c.direct {
+			t.Errorf("writes of %d bytes with a sync for every %d: %d bytes went past the page cache", c.bytes, c.syncEvery, got)
+		}
+		must.OK(t, l.Close())
+	}
+}
+
 func TestTrafficDecides(t *testing.T) {
 	const mb = 1_000_000
 	type phase struct {

@@ -7,6 +7,7 @@ func (l *Log) Sync() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
+	l.traffic.syncs.Add(1)
 	return l.syncTail()
 }
 
