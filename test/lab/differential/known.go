@@ -22,6 +22,7 @@ var Differences = []Difference{
 
 	// What holds for every API.
 	{"", "", ".*(LeaderEpoch)", "0|1", "2", "epochs begin with the term of the partition's shard, which is 2 on a new node"},
+	{"", "a topic's life.*", ".*LeaderEpoch", "0", "[1-9][0-9]*", "a topic begins above the epochs of deleted ones: clients remember an epoch by the topic's name"},
 	{"", "", ".*ErrorMessage", `null|""`, `".+"`, "a sentence where Kafka gives none"},
 	{"", "", ".*ErrorMessage", `""|"NONE"`, "null", "nothing went wrong, so there is nothing to say"},
 	{"Raw bytes", "text", "connection", "closed", "answers in another protocol", "who opens the port with a browser is told what listens there"},
@@ -40,7 +41,6 @@ var Differences = []Difference{
 	{"DescribeConfigs", "the broker's", `.*Configs\[num\.partitions\]\.ReadOnly`, "true", "false", "how many partitions new topics get can be changed while the node runs"},
 
 	// Single answers.
-	{"DescribeTransactions", "", `.*Topics\[__consumer_offsets\]\.Partitions.*`, "", "", "which partition shows a group is a matter of its name and of how many there are"},
 	{"CreatePartitions", "too many", ".*ErrorCode", "UNKNOWN_SERVER_ERROR", "POLICY_VIOLATION", "one request may add 10,000 partitions; in Kafka the same limit fails inside the controller"},
 	{"CreateTopics", "only to try", ".*TopicID", "", "no id", "no id is given to a topic that is not made"},
 	{"DeleteTopics", ".*the groups' topic.*", ".*", "", "", "groups are not kept there, and monitors read from it; Kafka's server deletes it, and its own tool refuses to"},

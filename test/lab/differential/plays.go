@@ -110,4 +110,5 @@ func (c *comparison) play(ctx context.Context, p play) error {
 	return nil
 }
 
-func plays() []play { return slices.Concat(groupPlays(), recordPlays(), transactionPlays()) }
+// plays ends with those of records, whose last one leaves Apache Kafka without a coordinator for groups.
+func plays() []play { return slices.Concat(groupPlays(), transactionPlays(), recordPlays()) }
