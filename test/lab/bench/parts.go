@@ -63,6 +63,10 @@ var (
 	consumeCold  = load{name: "consume 1000 B, in no cache", args: consume.args, cold: true, bulk: true}
 	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bulk: true, bare: true}
 	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true, bare: true}
+	consumeWide  = load{
+		name: "consume 64 partitions, in no cache", args: words("consume --topic wide"), cold: true, bulk: true,
+		fill: words("produce --topic wide --records 1000000 --partitions 64"),
+	}
 
 	send        = load{name: "send 1000 B, 64 threads that wait", args: words("produce -p rocketmq"), warm: true, bare: true}
 	sendAndPull = load{name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"), half: true, bare: true}
@@ -72,6 +76,16 @@ var (
 // raw is a load without the client library's work for each record. It comes behind the load itself, which has filled the topic and warmed the servers.
 func raw(l load) load {
 	l.name, l.args, l.fill, l.warm = "raw: "+l.name, append(slices.Clone(l.args), "--raw"), nil, false
+	return l
+}
+
+// smallBatches is a load whose records are written in batches of 16 KiB.
+func smallBatches(l load) load {
+	writes := &l.args
+	if l.fill != nil {
+		writes = &l.fill
+	}
+	*writes = append(slices.Clone(*writes), "--batch", "16384")
 	return l
 }
 
@@ -89,16 +103,7 @@ var parts = []part{
 		name: "batches", title: "Batches of 16 KiB",
 		method:  "That is the most that Java's producer makes by default. In the other sections a batch has up to 1 MB, as franz-go's have.",
 		servers: []contender{apacheKafka, ourAsync, ourSync, null}, pairs: slices.Concat(defaults, []pair{limit(3)}),
-		loads: []load{
-			{name: "produce 1000 B, 1 producer", args: words("produce --topic large --batch 16384"), warm: true, bulk: true},
-			{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16 --batch 16384"), bulk: true},
-			{name: consume.name, args: consume.args, fill: words("produce --topic read --records 1000000 --batch 16384"), warm: true},
-			consumeCold,
-			{
-				name: "consume 64 partitions, in no cache", args: words("consume --topic wide"), cold: true, bulk: true,
-				fill: words("produce --topic wide --records 1000000 --batch 16384 --partitions 64"),
-			},
-		},
+		loads: []load{smallBatches(produceOne), smallBatches(produceSmall), smallBatches(consume), consumeCold, smallBatches(consumeWide)},
 	},
 	{
 		name: "go", title: "Another broker in Go",
