@@ -2,6 +2,7 @@ package segment
 
 import (
 	"sync"
+	"time"
 
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -18,6 +19,8 @@ const (
 	trialShare = 8
 	// knownPages is how many pages are remembered.
 	knownPages = 256
+	// trusted is how long a page is taken for cached without a question to the system.
+	trusted = 500 * time.Millisecond
 )
 
 // loadHugePages comes before a read from one offset of a segment to another.
@@ -26,7 +29,7 @@ func (l *Log) loadHugePages(file vfs.File, s *segment, from, to int64) {
 	if !ok || !l.files.readsAhead() {
 		return
 	}
-	if loaded := l.huge.prepare(pager, s.head.sequence, from, to); loaded > 0 && l.o.HugePageBytes != nil {
+	if loaded := l.huge.prepare(pager, l.o.Now(), s.head.sequence, from, to); loaded > 0 && l.o.HugePageBytes != nil {
 		l.o.HugePageBytes.Add(float64(loaded) * vfs.HugePage)
 	}
 }
@@ -44,40 +47,48 @@ type hugePage struct {
 	number   int64
 }
 
-// knownPage is taken for cached, without a question to the system, until readers have used it up.
+// knownPage is one that was cached, until readers have used it up.
 type knownPage struct {
 	hugePage
 	unused int64
+	asked  time.Time     // when the system has last said so
 	loaded chan struct{} // closed when its load has ended; nil: it was cached before
 }
 
+// pageRead is the part of a read that lies in one page.
+type pageRead struct {
+	hugePage
+	from, size int64
+	now        time.Time
+}
+
 // prepare returns how many pages it has loaded for a read. What goes wrong is for that read to tell.
-func (h *hugeReads) prepare(file vfs.HugePager, sequence uint64, from, to int64) (loaded int) {
+func (h *hugeReads) prepare(file vfs.HugePager, now time.Time, sequence uint64, from, to int64) (loaded int) {
 	for from < to {
-		page := hugePage{sequence, from / vfs.HugePage}
-		size := min(to, (page.number+1)*vfs.HugePage) - from
-		if h.preparePage(file, page, from, size) {
+		r := pageRead{hugePage: hugePage{sequence, from / vfs.HugePage}, from: from, now: now}
+		r.size = min(to, (r.number+1)*vfs.HugePage) - from
+		if h.preparePage(file, &r) {
 			loaded++
 		}
-		from += size
+		from += r.size
 	}
 	return loaded
 }
 
 // preparePage says whether it has loaded the page. It waits for another reader who does: a read before that would put small pages in the way.
-func (h *hugeReads) preparePage(file vfs.HugePager, page hugePage, from, size int64) bool {
+func (h *hugeReads) preparePage(file vfs.HugePager, r *pageRead) bool {
 	h.mu.Lock()
-	loaded, known := h.use(page, size)
+	loaded, known := h.use(r)
 	h.mu.Unlock()
 	if !known {
-		cached, err := file.Cached(from, size)
+		cached, err := file.Cached(r.from, r.size)
 		if err != nil {
 			return false
 		}
 		var mine bool
-		if loaded, mine = h.meet(page, size, cached); mine {
+		if loaded, mine = h.meet(r, cached); mine {
 			defer close(loaded)
-			return file.LoadHugePage(page.number*vfs.HugePage) == nil
+			return file.LoadHugePage(r.number*vfs.HugePage) == nil
 		}
 	}
 	if loaded != nil {
@@ -86,34 +97,38 @@ func (h *hugeReads) preparePage(file vfs.HugePager, page hugePage, from, size in
 	return false
 }
 
-// use counts a read of a page, if that is a known one. It needs mu.
-func (h *hugeReads) use(page hugePage, size int64) (loaded chan struct{}, known bool) {
-	p := h.place(page)
-	if p.hugePage != page || p.unused == 0 {
+// use counts a read, if its page is known and trusted. It needs mu.
+func (h *hugeReads) use(r *pageRead) (loaded chan struct{}, known bool) {
+	p := h.place(r.hugePage)
+	if p.hugePage != r.hugePage || p.unused == 0 || r.now.Sub(p.asked) > trusted {
 		return nil, false
 	}
-	saved := min(size+readCost, p.unused)
+	saved := min(r.size+readCost, p.unused)
 	if p.unused -= saved; p.loaded != nil {
 		h.unused = max(h.unused-saved, 0)
 	}
 	return p.loaded, true
 }
 
-// meet counts a read of a page that was not known, and says whether the caller shall load it.
-func (h *hugeReads) meet(page hugePage, size int64, cached bool) (loaded chan struct{}, mine bool) {
+// meet counts a read about which the system was asked, and says whether the caller shall load its page.
+func (h *hugeReads) meet(r *pageRead, cached bool) (loaded chan struct{}, mine bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if loaded, known := h.use(page, size); known { // another reader was quicker
+	p := h.place(r.hugePage)
+	if cached && p.hugePage == r.hugePage {
+		p.asked = r.now
+	}
+	if loaded, known := h.use(r); known { // it is still there, or another reader was quicker
 		return loaded, false
 	}
-	rest := vfs.HugePage - size
+	rest := vfs.HugePage - r.size
 	if !cached {
-		if h.unused = max(h.unused-(size+readCost)/trialShare, 0); h.unused+rest > maxUnused {
+		if h.unused = max(h.unused-(r.size+readCost)/trialShare, 0); h.unused+rest > maxUnused {
 			return nil, false
 		}
 		h.unused, loaded = h.unused+rest, make(chan struct{})
 	}
-	*h.place(page) = knownPage{page, rest, loaded}
+	*p = knownPage{r.hugePage, rest, r.now, loaded}
 	return loaded, !cached
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
@@ -16,6 +17,8 @@ type pageCache struct {
 	huge          map[int64]bool
 	all           bool // everything is cached
 	err           error
+	now           time.Time
+	pause         time.Duration // before each read
 	asked, missed int
 	work          int64 // bytes, with readCost for each read of the disk
 }
@@ -35,7 +38,8 @@ func (c *pageCache) LoadHugePage(off int64) error {
 func (c *pageCache) read(h *hugeReads, sequence uint64, size int64, batches []int64) (plain int64) {
 	for _, n := range batches {
 		from, to := n*size, (n+1)*size
-		h.prepare(c, sequence, from, to)
+		c.now = c.now.Add(c.pause)
+		h.prepare(c, c.now, sequence, from, to)
 		if !c.all && (!c.huge[from/vfs.HugePage] || !c.huge[(to-1)/vfs.HugePage]) {
 			c.missed++
 			c.work += size + readCost
@@ -99,6 +103,20 @@ func TestNothingIsLoadedWithoutNeed(t *testing.T) {
 	}
 }
 
+// A slow consumer gets huge pages as a fast one does, and a page that has left the cache is loaded again.
+func TestHugePagesOverTime(t *testing.T) {
+	var h hugeReads
+	c := &pageCache{huge: map[int64]bool{}, pause: time.Second}
+	batches := inTurns(16_000, 1)
+	if c.read(&h, 1, 16_000, batches); c.missed > 0 {
+		t.Errorf("%d reads of a slow consumer miss the cache", c.missed)
+	}
+	clear(c.huge)
+	if c.read(&h, 1, 16_000, batches[len(batches)-100:]); c.missed > 0 {
+		t.Errorf("%d reads of what has left the cache miss it", c.missed)
+	}
+}
+
 // slowCache ends a load when it is told to.
 type slowCache struct{ loads chan int64 }
 
@@ -116,7 +134,7 @@ func TestReadersOfOnePageWaitForOneLoad(t *testing.T) {
 		c := slowCache{make(chan int64)}
 		for i := range int64(4) {
 			go func() {
-				h.prepare(c, 1, vfs.HugePage+i*1000, vfs.HugePage+(i+1)*1000)
+				h.prepare(c, time.Now(), 1, vfs.HugePage+i*1000, vfs.HugePage+(i+1)*1000)
 				prepared.Add(1)
 			}()
 		}

@@ -17,7 +17,7 @@ var chores = []struct{ name, functions string }{
 	{"AES-GCM", "/gcm."},
 	{"syncing", "vfs.(*diskFile).Sync"},
 	{"writing files", "vfs.(*diskFile).Write segment.(*direct).append"},
-	{"reading files", "vfs.(*diskFile).ReadAt segment.(*direct).read"},
+	{"reading files", "vfs.(*diskFile).ReadAt .loadHugePages segment.(*direct).read"},
 	{"reading sockets", "nowait.(*socket).Read net.(*netFD).Read wire.(*Conn).ReadFrame"},
 	{"writing sockets", "nowait.(*socket).write net.(*netFD).Write net.(*netFD).writeBuffers"},
 	{"checking records", ".checkRecords"},
