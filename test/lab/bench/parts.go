@@ -85,7 +85,7 @@ func smallBatches(l load) load {
 	if l.fill != nil {
 		writes = &l.fill
 	}
-	*writes = append(slices.Clone(*writes), "--batch", "16384")
+	*writes, l.bare = append(slices.Clone(*writes), "--batch", "16384"), !l.cold
 	return l
 }
 
@@ -102,7 +102,7 @@ var parts = []part{
 	{
 		name: "batches", title: "Batches of 16 KiB",
 		method:  "That is the most that Java's producer makes by default. In the other sections a batch has up to 1 MB, as franz-go's have.",
-		servers: []contender{apacheKafka, ourAsync, ourSync, null}, pairs: slices.Concat(defaults, []pair{limit(3)}),
+		servers: []contender{apacheKafka, ourAsync, ourSync, bareAsync, bareSync, null}, pairs: slices.Concat(defaults, limits(3)),
 		loads: []load{smallBatches(produceOne), smallBatches(produceSmall), smallBatches(consume), consumeCold, smallBatches(consumeWide)},
 	},
 	{
