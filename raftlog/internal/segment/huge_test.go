@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -128,7 +129,7 @@ func (c slowCache) LoadHugePage(off int64) error {
 }
 
 func TestReadersOfOnePageWaitForOneLoad(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var h hugeReads
 		var prepared atomic.Int32
 		c := slowCache{make(chan int64)}
