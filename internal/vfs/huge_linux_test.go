@@ -24,7 +24,7 @@ func resident(t *testing.T, f *diskFile, off, size int64) bool {
 	return !slices.ContainsFunc(pages, func(p byte) bool { return p&1 == 0 })
 }
 
-// A huge page is cached once it was loaded, and its neighbours stay as they were. A system that refuses once is not asked again.
+// A huge page is cached once it was loaded, and the pages before and behind it stay as they were. A system that refuses once is not asked again.
 func TestHugePages(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	ok(t, os.WriteFile(name, make([]byte, 3*HugePage), 0o600))
