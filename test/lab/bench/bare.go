@@ -24,29 +24,32 @@ import (
 func (s settings) bareLimits() (string, error) {
 	var b strings.Builder
 	b.WriteString("### The machine's own limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a step, ms | time in steps that stall, % |\n|---|---|---|---|\n")
+	// The loops that fill the page cache come last: the memory that they free stalls the machine for a while.
 	for _, loop := range []struct {
-		name string
-		run  func() (pace, error)
+		name  string
+		run   func() (pace, error)
+		fills bool
 	}{
-		{"append 8 MiB to a file, `fsync`", func() (pace, error) { return s.diskLoop(8 << 20) }},
-		{"append 64 KiB to a file, `fsync`", func() (pace, error) { return s.diskLoop(64 << 10) }},
-		{"write 24 KiB over older bytes, `fdatasync`, as duolog does for 20 small messages", s.overwriteLoop},
-		{"… while all CPUs are busy", busy(s.overwriteLoop)},
-		{"write 4 MiB past the page cache, `fdatasync`", s.directLoop},
-		{"… while all CPUs are busy", busy(s.directLoop)},
-		{"write 1 MiB to a loopback socket, read it", s.loopbackLoop},
-		{"send a cached file to that socket by `sendfile`, as Apache Kafka does", func() (pace, error) { return s.fileLoop(sendFile, false) }},
-		{"the same by `pread`, CRC-32C and `write`, as duolog does", func() (pace, error) { return s.fileLoop(sendChecked(), false) }},
-		{"send a file that is in no cache by `sendfile`", func() (pace, error) { return s.fileLoop(sendFile, true) }},
+		{name: "write 24 KiB over older bytes, `fdatasync`, as duolog does for 20 small messages", run: s.overwriteLoop},
+		{name: "… while all CPUs are busy", run: busy(s.overwriteLoop)},
+		{name: "write 4 MiB past the page cache, `fdatasync`", run: s.directLoop},
+		{name: "… while all CPUs are busy", run: busy(s.directLoop)},
+		{name: "write 1 MiB to a loopback socket, read it", run: s.loopbackLoop},
+		{name: "send a cached file to that socket by `sendfile`, as Apache Kafka does", run: func() (pace, error) { return s.fileLoop(sendFile, false) }},
+		{name: "the same by `pread`, CRC-32C and `write`, as duolog does", run: func() (pace, error) { return s.fileLoop(sendChecked(), false) }},
+		{name: "send a file that is in no cache by `sendfile`", run: func() (pace, error) { return s.fileLoop(sendFile, true) }},
+		{name: "append 64 KiB to a file, `fsync`", run: func() (pace, error) { return s.diskLoop(64 << 10) }, fills: true},
+		{name: "append 8 MiB to a file, `fsync`", run: func() (pace, error) { return s.diskLoop(8 << 20) }, fills: true},
 	} {
 		rates, tails, stalls := make([]float64, s.rounds), make([]float64, s.rounds), make([]float64, s.rounds)
 		for i := range rates {
 			syscall.Sync()
-			var p pace
-			err := warmMemory()
-			if err == nil {
-				p, err = loop.run()
+			if loop.fills {
+				if err := touch(firstWarmBytes); err != nil {
+					return "", err
+				}
 			}
+			p, err := loop.run()
 			if err != nil && !errors.Is(err, errors.ErrUnsupported) { // then its rate is 0
 				return "", err
 			}

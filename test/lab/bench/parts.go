@@ -11,9 +11,9 @@ type load struct {
 	args    []string // of duolog bench; grpcAddress stands for the server's
 	fill    []string // a run that writes what this load and later ones read
 	cold    bool     // the files leave the kernel's cache first
-	half    bool     // at half of what the slowest server manages
+	half    bool     // at half of what the slowest server manages. It is never bulk: its p99 would be that of a machine which gives memory back
 	warm    bool     // each server does it first until its rate is steady
-	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmMemory. If it writes, all topics go after each run
+	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmer. If it writes, all topics go after each run
 	bare    bool     // the bare broker takes turns, too
 	flatOut bool     // its rate is given, but none that a server reaches: the one that it does reach is the result
 }
@@ -61,7 +61,7 @@ var (
 	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16"), bulk: true}
 	produceRead  = load{name: "produce 1000 B while a consumer reads", args: words("latency --topic latency --rate 1e8 --records 1000000"), bulk: true, flatOut: true, bare: true}
 	consumeCold  = load{name: "consume 1000 B, in no cache", args: consume.args, cold: true, bulk: true}
-	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bulk: true, bare: true}
+	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bare: true}
 	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true, bare: true}
 	consumeWide  = load{
 		name: "consume 64 partitions, in no cache", args: words("consume --topic wide"), cold: true, bulk: true,

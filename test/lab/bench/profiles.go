@@ -112,15 +112,16 @@ func (s settings) profileOf(ctx context.Context, subject subject) (files []strin
 	if _, err := s.bench(ctx, v, timed(l.args, s.duration)...); err != nil { // creates the topics
 		return nil, m, err
 	}
+	var w warmer
 	for range s.rounds {
-		if err := l.coolAndWarm(v); err != nil {
-			return nil, m, err
-		}
-		more, last, err := s.profileWhile(ctx, v, 0, func() (measured, error) { return s.bench(ctx, v, timed(l.args, s.duration)...) })
+		err := l.run(v, &w, func() error {
+			more, last, err := s.profileWhile(ctx, v, 0, func() (measured, error) { return s.bench(ctx, v, timed(l.args, s.duration)...) })
+			files, m = append(files, more...), last
+			return err
+		})
 		if err = errors.Join(err, l.tidy(ctx, v)); err != nil {
 			return nil, m, err
 		}
-		files, m = append(files, more...), last
 	}
 	return files, m, nil
 }

@@ -40,16 +40,18 @@ func spread(count int, load []string) []string {
 // overQueues lets the same load over few and over many queues take turns, and returns the runs by server, count and round.
 func (s settings) overQueues(ctx context.Context, servers []*server, counts []int, load []string) ([][][]measured, error) {
 	runs := make([][][]measured, len(servers))
+	warmers := make([][]warmer, len(servers))
 	for j := range runs {
-		runs[j] = make([][]measured, len(counts))
+		runs[j], warmers[j] = make([][]measured, len(counts)), make([]warmer, len(counts))
 	}
 	for range s.rounds {
 		for j, v := range servers {
 			for i, count := range counts {
-				if err := warmMemory(); err != nil {
-					return nil, err
-				}
-				m, err := s.bench(ctx, v, timed(spread(count, load), s.duration)...)
+				var m measured
+				err := warmers[j][i].run(func() (err error) {
+					m, err = s.bench(ctx, v, timed(spread(count, load), s.duration)...)
+					return err
+				})
 				if err != nil {
 					return nil, err
 				}

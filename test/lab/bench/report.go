@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 	"os"
@@ -225,15 +224,8 @@ func machine() string {
 			}
 		}
 	}
-	if f, err := os.Open("/proc/meminfo"); err == nil {
-		defer func() { _ = f.Close() }() // only read
-		lines := bufio.NewScanner(f)
-		var kib int64
-		if lines.Scan() {
-			if _, err := fmt.Sscanf(lines.Text(), "MemTotal: %d", &kib); err == nil {
-				memory = fmt.Sprintf(", %d GiB of memory", (kib+1<<19)>>20)
-			}
-		}
+	if total, err := memoryInfo("MemTotal"); err == nil {
+		memory = fmt.Sprintf(", %d GiB of memory", (total+1<<29)>>30)
 	}
 	return fmt.Sprintf("%d CPUs (%s)%s for clients and servers", runtime.NumCPU(), model, memory)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/duolog/duolog/test/harness/node"
@@ -79,16 +78,18 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 	if err := l.tidy(ctx, servers...); err != nil {
 		return nil, err
 	}
+	warmers := make([]warmer, len(servers))
 	for round := range s.rounds {
 		for turn := range servers {
 			i := (turn + round) % len(servers)
 			if !servers[i].takes(&l) {
 				continue
 			}
-			if err := l.coolAndWarm(servers[i]); err != nil {
-				return nil, err
-			}
-			m, err := s.bench(ctx, servers[i], args...)
+			var m measured
+			err := l.run(servers[i], &warmers[i], func() (err error) {
+				m, err = s.bench(ctx, servers[i], args...)
+				return err
+			})
 			if err != nil {
 				return nil, err
 			}
@@ -105,18 +106,17 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 	return runs, nil
 }
 
-// coolAndWarm takes a server's files out of the cache and touches free memory, as far as this load wants it.
-func (l *load) coolAndWarm(v *server) error {
+// run takes a server's files out of the cache and touches free memory, as far as this load wants it, and then runs the load.
+func (l *load) run(v *server, w *warmer, run func() error) error {
 	if l.cold {
 		if err := node.DropCaches(v.dir); err != nil {
 			return err
 		}
 	}
-	if !l.bulk {
-		return nil
+	if l.bulk {
+		return w.run(run)
 	}
-	syscall.Sync() // else the memory is cold again when the disk is idle
-	return warmMemory()
+	return run()
 }
 
 // tidy removes what runs have written, if this load writes in bulk.
