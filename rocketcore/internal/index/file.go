@@ -130,16 +130,33 @@ func (f *file) block(number uint64) ([]byte, error) {
 
 // row returns the i-th row of a section.
 func (f *file) row(s *section, i uint64) ([]byte, error) {
+	r := rowReader{file: f, section: s}
+	return r.row(i)
+}
+
+// rowReader reads rows of a section. It keeps the block of the last one: a search ends with many looks into one block.
+type rowReader struct {
+	file    *file
+	section *section
+	number  uint64 // of block, within the section
+	block   []byte
+}
+
+func (r *rowReader) row(i uint64) ([]byte, error) {
+	s := r.section
 	if i >= s.rows {
-		return nil, f.damaged("row %d of %d in section %d", i, s.rows, s.kind)
+		return nil, r.file.damaged("row %d of %d in section %d", i, s.rows, s.kind)
 	}
 	n := uint64(s.perBlock())
-	block, err := f.block(s.block + i/n)
-	if err != nil {
-		return nil, err
+	if r.block == nil || r.number != i/n {
+		block, err := r.file.block(s.block + i/n)
+		if err != nil {
+			return nil, err
+		}
+		r.number, r.block = i/n, block
 	}
 	at := i % n * uint64(s.bytes)
-	return block[at : at+uint64(s.bytes)], nil
+	return r.block[at : at+uint64(s.bytes)], nil
 }
 
 // find returns the queue's first run that ends beyond after.
@@ -227,20 +244,30 @@ func (f *file) again(r Run) (Run, error) {
 
 // timeOf returns the log time of the entry at index, and the index up to which, exclusive, it stays the same.
 func (f *file) timeOf(index uint64) (time int64, until uint64, ok bool, err error) {
-	i, err := f.searchMoments(func(m Moment) bool { return m.Index > index })
-	if err != nil || i == 0 {
+	moments := rowReader{file: f, section: f.head.section(sectionMoments)}
+	rows := int(moments.section.rows)
+	// Under load the moments lie about evenly among the entries.
+	guess := float64(index-f.head.first) / float64(f.head.last-f.head.first+1) * float64(rows)
+	until = f.head.last + 1
+	searchFrom(rows, int(min(guess, float64(rows))), func(i int) bool {
+		row, failed := moments.row(uint64(i))
+		if failed != nil {
+			err = failed
+			return true
+		}
+		// Each look is closer to the index than those before it on its side.
+		m := getMoment(row)
+		if m.Index > index {
+			until = m.Index
+			return true
+		}
+		time, ok = m.Time, true
+		return false
+	})
+	if err != nil || !ok {
 		return 0, 0, false, err
 	}
-	until = f.head.last + 1
-	if i < int(f.head.section(sectionMoments).rows) {
-		next, err := f.moment(i)
-		if err != nil {
-			return 0, 0, false, err
-		}
-		until = next.Index
-	}
-	m, err := f.moment(i - 1)
-	return m.Time, until, err == nil, err
+	return time, until, true, nil
 }
 
 // firstAt returns the first index whose log time is at or after time.

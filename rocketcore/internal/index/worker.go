@@ -41,8 +41,7 @@ func (s *Set) with(n Name, use func(*file) error) error {
 			err = use(f)
 			s.files.put(f)
 		}
-		var d *damage
-		if !errors.As(err, &d) {
+		if _, damaged := errors.AsType[*damage](err); !damaged {
 			return err
 		}
 		if attempt == 0 {
