@@ -1,9 +1,6 @@
 package state
 
-import (
-	"iter"
-	"sync"
-)
+import "iter"
 
 // table holds one kind of the shard's objects by their keys. The rows lie in slabs, so that the garbage collector need not look at them
 // where K and V have no pointers: there may be a hundred thousand queues, and a million producers.
@@ -17,18 +14,14 @@ type table[K comparable, V any] struct {
 	free   []uint32
 	used   uint32
 
-	generation uint32 // counts checkpoints, from 1
-	// changed has the rows that changed, came or went since the last checkpoint was begun. A row that came has the generation in which
-	// it did, the others 0. No checkpoint has a row that came in the present generation.
-	changed map[K]uint32
-	writing *writing[K] // the checkpoint that was begun and not released
+	changed changedRows[K] // since the last checkpoint was begun
+	writing *writing[K]    // the checkpoint that was begun and not released
 }
 
 type row[K comparable, V any] struct {
-	key        K
-	value      V
-	generation uint32 // of the checkpoint before which it changed last
-	place      uint32
+	key   K
+	value V
+	place uint32
 
 	// The entries before and behind it in a chain: places plus one, 0 = none.
 	before, behind uint32
@@ -43,16 +36,10 @@ type form[K comparable, V any] struct {
 	describe func(k K, v *V) Description
 }
 
-// writing is what had changed when a checkpoint was begun.
-type writing[K comparable] struct {
-	keys map[K]uint32
-	old  map[K][]byte // the form at that moment of what changed since; nil: it did not exist
-}
-
 const slabRows = 256
 
 func newTable[K comparable, V any](f form[K, V]) table[K, V] {
-	return table[K, V]{form: f, places: map[K]uint32{}, generation: 1, changed: map[K]uint32{}}
+	return table[K, V]{form: f, places: map[K]uint32{}}
 }
 
 // Len is the number of rows.
@@ -89,9 +76,8 @@ func (t *table[K, V]) change(k K) *V {
 
 // add adds a row, whose key is not there yet.
 func (t *table[K, V]) add(k K, v V) *row[K, V] {
-	t.keepOld(k, nil)
 	r := t.insert(k, v)
-	r.generation = t.generation
+	t.changed.add(k, r.place)
 	return r
 }
 
@@ -116,9 +102,7 @@ func (t *table[K, V]) remove(k K) bool {
 		return false
 	}
 	t.touch(r)
-	if t.changed[k] == t.generation { // no checkpoint needs to hear of it: leases come and go by the million
-		delete(t.changed, k)
-	}
+	t.changed.remove(k, r.place)
 	delete(t.places, k)
 	t.free = append(t.free, r.place)
 	*r = row[K, V]{}
@@ -127,37 +111,12 @@ func (t *table[K, V]) remove(k K) bool {
 
 // touch comes before each change of a row.
 func (t *table[K, V]) touch(r *row[K, V]) {
-	if r.generation != t.generation {
-		r.generation = t.generation
-		t.keepOld(r.key, &r.value)
-	}
-}
-
-// keepOld notes that a row is about to change or to come, and keeps its form if the checkpoint that is being written needs it.
-func (t *table[K, V]) keepOld(k K, v *V) {
-	if _, noted := t.changed[k]; !noted {
-		var came uint32
-		if v == nil {
-			came = t.generation
-		}
-		t.changed[k] = came
-	}
-	w := t.writing
-	if w == nil {
+	if t.changed.rows.has(r.place) {
 		return
 	}
-	if _, ok := w.keys[k]; !ok {
-		return
-	}
-	if _, ok := w.old[k]; ok {
-		return
-	}
-	if w.old == nil {
-		w.old = map[K][]byte{}
-	}
-	w.old[k] = nil
-	if v != nil {
-		w.old[k] = t.form.value(v)
+	t.changed.rows.add(r.place)
+	if w := t.writing; w != nil && w.rows.has(r.place) {
+		w.old[r.place] = rowRecord[K]{r.key, t.form.value(&r.value)}
 	}
 }
 
@@ -182,89 +141,6 @@ func (t *table[K, V]) Some(from, count uint32, yield func(K, *V)) (next uint32, 
 		}
 	}
 	return from, from < t.used
-}
-
-// Checkpoints.
-
-// freeze begins a checkpoint with the rows as they are now. The one before must have been released.
-func (t *table[K, V]) freeze() {
-	if t.writing != nil {
-		panic("the last checkpoint was not released")
-	}
-	t.generation++
-	t.writing, t.changed = &writing[K]{keys: t.changed}, map[K]uint32{}
-}
-
-// release ends a checkpoint. If it was not published, its changes belong to the next one.
-func (t *table[K, V]) release(published bool) {
-	w := t.writing
-	t.writing = nil
-	if published || w == nil {
-		return
-	}
-	// Apply waits for this, so it costs what changed meanwhile, and not what the checkpoint had.
-	for k, came := range t.changed {
-		if _, noted := w.keys[k]; !noted {
-			w.keys[k] = came
-		}
-	}
-	t.changed = w.keys
-}
-
-// writtenAtOnce is how many rows are written while changes are held off.
-const writtenAtOnce = 128
-
-// write emits the rows that had changed when the checkpoint was begun, as they were then; nil for those that were gone.
-func (t *table[K, V]) write(lock sync.Locker, emit func(key, value []byte) error) error {
-	w := t.writing
-	keys := make([]K, 0, len(w.keys))
-	for k := range w.keys {
-		keys = append(keys, k)
-	}
-	var values [writtenAtOnce][]byte
-	key := []byte{t.form.kind}
-	for len(keys) > 0 {
-		n := min(len(keys), writtenAtOnce)
-		lock.Lock()
-		for i, k := range keys[:n] {
-			old, changed := w.old[k]
-			if v := t.get(k); !changed && v != nil {
-				old = t.form.value(v)
-			}
-			values[i] = old
-		}
-		lock.Unlock()
-		for i, k := range keys[:n] {
-			key = t.form.key(key[:1], k)
-			if err := emit(key, values[i]); err != nil {
-				return err
-			}
-		}
-		keys = keys[n:]
-	}
-	return nil
-}
-
-func (t *table[K, V]) kind() byte { return t.form.kind }
-
-// restore takes a record that write emitted.
-func (t *table[K, V]) restore(key, value []byte) error {
-	k, v, err := t.form.parse(key, value)
-	if err == nil {
-		t.insert(k, v)
-	}
-	return err
-}
-
-// restored is for tables that keep more than rows.
-func (t *table[K, V]) restored() {}
-
-func (t *table[K, V]) explain(key, value []byte) (Description, error) {
-	k, v, err := t.form.parse(key, value)
-	if err != nil {
-		return Description{}, err
-	}
-	return t.form.describe(k, &v), nil
 }
 
 // chain is an order of some of a table's rows. A row stands in one chain at most.
