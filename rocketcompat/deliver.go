@@ -60,18 +60,18 @@ func (f *Front) showsMore(found *rocketcore.Found, size int) bool {
 func (f *Front) deliver(
 	topic string, queueID int32, found *rocketcore.Found, r message.Record, attributes *message.Attributes, offset message.Offset,
 ) Delivered {
-	d := deliveredAs(message.FromRecord(r, attributes), topic, queueID, found, &r, offset)
+	d := Delivered{Message: message.FromRecord(r, attributes)}
+	d.place(topic, queueID, found, &r, offset)
 	showPrepared(&d.Message, found, f.cluster.Image())
 	showDequeued(&d.Message, found)
 	d.FitProperties(remoting.MaxPropertiesBytes - f.deliveryBytes())
 	return d
 }
 
-func deliveredAs(m message.Message, topic string, queueID int32, found *rocketcore.Found, r *message.Record, offset message.Offset) Delivered {
-	return Delivered{
-		Message: m, Topic: topic, QueueID: queueID, Offset: offset, Position: found.Position + message.Position(r.OffsetDelta), StoreTime: found.Time,
-		Together: found.Count > 1,
-	}
+// place says where a record's message lies.
+func (d *Delivered) place(topic string, queueID int32, found *rocketcore.Found, r *message.Record, offset message.Offset) {
+	d.Topic, d.QueueID, d.Offset = topic, queueID, offset
+	d.Position, d.StoreTime, d.Together = found.Position+message.Position(r.OffsetDelta), found.Time, found.Count > 1
 }
 
 // maxMessagesBytes is the longest body with messages: the largest frame that clients take, less its header. Any message that a pull does not skip fits.

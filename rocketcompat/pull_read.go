@@ -166,7 +166,8 @@ func (f *Front) skip(p *puller, offset message.Offset, size int) {
 
 // show makes the message that a consumer gets of a record. It is valid until the next call.
 func (p *puller) show(found *rocketcore.Found, r *message.Record, attributes *message.Attributes, offset message.Offset) *Delivered {
-	p.last = deliveredAs(message.Bare(r, attributes), p.Topic, p.QueueID, found, r, offset)
+	p.last.Message = message.Bare(r, attributes)
+	p.last.place(p.Topic, p.QueueID, found, r, offset)
 	p.table = message.AppendProperties(p.table[:0], r, p.last.Form)
 	p.last.Table = p.table
 	if p.front.showsMore(found, len(p.table)) {

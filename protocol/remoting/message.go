@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"math"
 	"net/netip"
+	"slices"
 )
 
 // Magic codes of stored messages: they differ in the width of the topic's length (classes MessageVersion and
@@ -78,17 +79,19 @@ func (m *Message) AppendWith(dst, further []byte) ([]byte, error) {
 	if len(m.Topic) > maxTopicV1 {
 		magic = MagicV2
 	}
-	be := binary.BigEndian
-	dst = be.AppendUint32(dst, uint32(m.Size()+len(further)))
-	dst = be.AppendUint32(dst, magic)
-	dst = be.AppendUint32(dst, crc32.ChecksumIEEE(m.Body)&0x7FFFFFFF)
-	dst = be.AppendUint32(dst, uint32(m.QueueID))
-	dst = be.AppendUint32(dst, uint32(m.Flag))
-	dst = be.AppendUint64(dst, uint64(m.QueueOffset))
-	dst = be.AppendUint64(dst, uint64(m.PhysicalOffset))
-	dst = be.AppendUint32(dst, uint32(m.hostBits()))
-	dst = be.AppendUint64(dst, uint64(m.BornTime))
-	dst = appendHost(dst, m.BornHost)
+	be, size := binary.BigEndian, m.Size()+len(further)
+	dst = slices.Grow(dst, size)
+	head := dst[len(dst) : len(dst)+48]
+	be.PutUint32(head, uint32(size))
+	be.PutUint32(head[4:], magic)
+	be.PutUint32(head[8:], crc32.ChecksumIEEE(m.Body)&0x7FFFFFFF)
+	be.PutUint32(head[12:], uint32(m.QueueID))
+	be.PutUint32(head[16:], uint32(m.Flag))
+	be.PutUint64(head[20:], uint64(m.QueueOffset))
+	be.PutUint64(head[28:], uint64(m.PhysicalOffset))
+	be.PutUint32(head[36:], uint32(m.hostBits()))
+	be.PutUint64(head[40:], uint64(m.BornTime))
+	dst = appendHost(dst[:len(dst)+len(head)], m.BornHost)
 	dst = be.AppendUint64(dst, uint64(m.StoreTime))
 	dst = appendHost(dst, m.StoreHost)
 	dst = be.AppendUint32(dst, uint32(m.ReconsumeTimes))
@@ -121,11 +124,11 @@ func isV6(host netip.AddrPort) bool { return host.Addr().Is6() && !host.Addr().I
 
 // appendHost writes an address and an int32 port. An address that is not set is written as 0.0.0.0.
 func appendHost(dst []byte, host netip.AddrPort) []byte {
-	addr := host.Addr().Unmap()
-	if !addr.IsValid() {
-		addr = netip.IPv4Unspecified()
+	if addr := host.Addr().As16(); isV6(host) {
+		dst = append(dst, addr[:]...)
+	} else {
+		dst = append(dst, addr[12], addr[13], addr[14], addr[15])
 	}
-	dst = append(dst, addr.WithZone("").AsSlice()...)
 	return binary.BigEndian.AppendUint32(dst, uint32(host.Port()))
 }
 

@@ -76,36 +76,32 @@ func EncodeAttributes(attributes []Attributes) []byte {
 	b := make([]byte, 0, attributesHeaderBytes+48+8*len(attributes)+attributesCRCBytes)
 	b = append(b, attributesVersion)
 	b = binary.AppendUvarint(b, uint64(len(attributes)))
-	var before Attributes
+	before := new(Attributes)
 	for i := range attributes {
-		b = attributes[i].appendTo(b, &before)
-		before = attributes[i]
+		b = attributes[i].appendTo(b, before)
+		before = &attributes[i]
 	}
 	return binary.LittleEndian.AppendUint32(b, crc32c.Sum(b))
 }
 
 // differs is the mask of the fields in which f and before differ.
 func (f *Attributes) differs(before *Attributes) uint64 {
-	var mask uint64
-	for _, field := range []struct {
-		bit    uint64
-		differ bool
-	}{
-		{hasFlag, f.Flag != before.Flag},
-		{hasSysFlag, f.SysFlag != before.SysFlag},
-		{hasSentCompression, f.SentCompression != before.SentCompression},
-		{hasBornTime, f.BornTime != before.BornTime},
-		{hasBornHost, f.BornHost != before.BornHost},
-		{hasStoreHost, f.StoreHost != before.StoreHost},
-		{hasReconsumeTimes, f.ReconsumeTimes != before.ReconsumeTimes},
-		{hasPreparedPosition, f.PreparedPosition != before.PreparedPosition},
-		{hasForm, f.Form != before.Form},
-	} {
-		if field.differ {
-			mask |= field.bit
-		}
+	return bitIf(hasFlag, f.Flag != before.Flag) |
+		bitIf(hasSysFlag, f.SysFlag != before.SysFlag) |
+		bitIf(hasSentCompression, f.SentCompression != before.SentCompression) |
+		bitIf(hasBornTime, f.BornTime != before.BornTime) |
+		bitIf(hasBornHost, f.BornHost != before.BornHost) |
+		bitIf(hasStoreHost, f.StoreHost != before.StoreHost) |
+		bitIf(hasReconsumeTimes, f.ReconsumeTimes != before.ReconsumeTimes) |
+		bitIf(hasPreparedPosition, f.PreparedPosition != before.PreparedPosition) |
+		bitIf(hasForm, f.Form != before.Form)
+}
+
+func bitIf(bit uint64, set bool) uint64 {
+	if set {
+		return bit
 	}
-	return mask
+	return 0
 }
 
 func (f *Attributes) appendTo(b []byte, before *Attributes) []byte {
@@ -171,10 +167,10 @@ func DecodeAttributesInto(memory []Attributes, b []byte) ([]Attributes, error) {
 		return nil, fmt.Errorf("%w: %d records in %d bytes", ErrAttributes, count, len(d.rest))
 	}
 	attributes := slices.Grow(memory[:0], int(count))[:count]
-	var before Attributes
+	before := new(Attributes)
 	for i := range attributes {
-		d.attributes(&attributes[i], &before)
-		before = attributes[i]
+		d.attributes(&attributes[i], before)
+		before = &attributes[i]
 	}
 	if d.failed || len(d.rest) > 0 {
 		return nil, fmt.Errorf("%w: %d bytes left over", ErrAttributes, len(d.rest))
