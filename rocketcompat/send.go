@@ -56,7 +56,8 @@ func (r *request) decodeSend() (*Send, error) {
 		s.MaxReconsumeTimes = h.MaxReconsumeTimes
 	}
 	if !s.Batch {
-		s.Items = []Item{{Flag: h.Flag, Body: r.Body, Properties: h.Properties}}
+		s.one[0] = Item{Flag: h.Flag, Body: r.Body, Properties: h.Properties}
+		s.Items = s.one[:]
 		return s, nil
 	}
 	s.Items, err = r.batchItems(s)
@@ -120,6 +121,7 @@ type Send struct {
 	// FromKafka says that the properties are headers that a Kafka client wrote: none of them has a meaning here.
 	FromKafka bool
 
+	one      [1]Item      // memory for Items
 	prepared *preparation // of a transactional message; nil: it is none
 	priority int          // one more than the message's; 0: it has none
 }

@@ -98,10 +98,8 @@ func (f Fields) Get(name string) (string, bool) {
 	return "", false
 }
 
-// sameName is a == b without a call for most that differ. The names of a send's fields are one letter each.
-func sameName(a, b string) bool {
-	return len(a) == len(b) && (a == "" || a[0] == b[0] && (len(a) == 1 || a == b))
-}
+// sameName is a == b without a call for most that differ.
+func sameName(a, b string) bool { return len(a) == len(b) && (a == "" || a[0] == b[0] && a == b) }
 
 // Command is one message of the protocol: a request, a one-way request or a response (class RemotingCommand).
 //

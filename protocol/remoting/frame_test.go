@@ -87,6 +87,12 @@ func TestFieldsLastOneCounts(t *testing.T) {
 	if v, ok := f.Get("c"); v != "" || ok {
 		t.Errorf("c is %q, %v", v, ok)
 	}
+	r := (&Command{Fields: append(f, Field{"z", "4"}, Field{"{", "5"}, Field{"`", "6"}, Field{"ab", "7"})}).Reader()
+	for name, want := range map[string]int32{"a": 3, "b": 2, "c": -1, "z": 4, "{": 5, "`": 6, "ab": 7, "": -1} {
+		if got := r.OptionalInt32(name, -1); got != want {
+			t.Errorf("a reader has %d for %q, want %d", got, name, want)
+		}
+	}
 }
 
 // Headers that other clients may write: fastjson's dialect, numbers for names and names for numbers, nulls, unknown

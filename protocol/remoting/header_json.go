@@ -114,17 +114,27 @@ var plainInJSON = func() (plain [256]bool) {
 	return plain
 }()
 
+// plainInJSONUntil is the place of the next byte that is not plainInJSON, or the end.
+func plainInJSONUntil(s string, i int) int {
+	for ; i+wordBytes <= len(s); i += wordBytes {
+		w := wordAt(s, i)
+		if found := w.below(' ') | w.equal('"') | w.equal('\\') | w.beyondASCII(); found != 0 {
+			return i + found.first()
+		}
+	}
+	for i < len(s) && plainInJSON[s[i]] {
+		i++
+	}
+	return i
+}
+
 // appendJSONString writes a string in double quotes. Only what JSON demands is escaped: quotes, backslashes and control
 // characters, and the two line separators that some readers take for the end of a line.
 func appendJSONString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	start := 0
-	for i := 0; i < len(s); {
+	for i := plainInJSONUntil(s, 0); i < len(s); i = plainInJSONUntil(s, i) {
 		c := s[i]
-		if plainInJSON[c] {
-			i++
-			continue
-		}
 		if c >= utf8.RuneSelf {
 			r, size := utf8.DecodeRuneInString(s[i:])
 			if r == '\u2028' || r == '\u2029' {

@@ -30,6 +30,9 @@ func (p *scanner) fail(what string) error {
 
 // peek skips white space and returns the next byte, 0 at the end.
 func (p *scanner) peek() byte {
+	if p.i < len(p.s) && p.s[p.i] > ' ' {
+		return p.s[p.i]
+	}
 	for p.i < len(p.s) {
 		switch c := p.s[p.i]; c {
 		case ' ', '\t', '\n', '\r':
@@ -104,32 +107,42 @@ func (p *scanner) bare() (string, error) {
 
 // quoted takes a string in either kind of quotes. Without escapes it is a part of the text, else a new string.
 func (p *scanner) quoted() (string, error) {
-	quote := p.s[p.i]
-	p.i++
+	quote, start := p.s[p.i], p.i+1
+	end := plainUntil(p.s, start, quote)
+	if end == len(p.s) || p.s[end] != quote {
+		return p.escaped(quote, start, end)
+	}
+	p.i = end + 1
+	return p.s[start:end], nil
+}
+
+// escaped goes on with a string that is plain from start to end.
+func (p *scanner) escaped(quote byte, start, end int) (string, error) {
 	var unescaped strings.Builder
+	unescaped.Grow(end - start + 96) // what the properties of most messages have behind their first separator
 	for {
-		start, end := p.i, plainUntil(p.s, p.i, quote)
 		if p.i = end; end == len(p.s) {
 			return "", p.fail("string is not closed")
 		}
-		closed := p.s[end] == quote
-		if p.i++; unescaped.Cap() == 0 {
-			if closed {
-				return p.s[start:end], nil
-			}
-			unescaped.Grow(end - start + 96) // what the properties of most messages have behind their first separator
-		}
-		if unescaped.WriteString(p.s[start:end]); closed {
+		p.i++
+		if unescaped.WriteString(p.s[start:end]); p.s[end] == quote {
 			return unescaped.String(), nil
 		}
 		if err := p.escape(&unescaped); err != nil {
 			return "", err
 		}
+		start, end = p.i, plainUntil(p.s, p.i, quote)
 	}
 }
 
 // plainUntil is the place of the next quote or backslash, or the end.
 func plainUntil(s string, i int, quote byte) int {
+	for ; i+wordBytes <= len(s); i += wordBytes {
+		w := wordAt(s, i)
+		if found := w.equal(quote) | w.equal('\\'); found != 0 {
+			return i + found.first()
+		}
+	}
 	for i < len(s) && s[i] != quote && s[i] != '\\' {
 		i++
 	}
@@ -289,7 +302,7 @@ func (p *scanner) int32() (int32, error) {
 	if err != nil || !present {
 		return 0, err
 	}
-	n, err := strconv.ParseInt(text, 10, 32)
+	n, err := parseInt(text, 32)
 	if err != nil {
 		return 0, p.fail("expected a number")
 	}

@@ -59,7 +59,7 @@ func DecodeSend(c *Command) (SendHeader, error) {
 		Broker:         r.OptionalString(names.broker),
 		FromKafka:      r.OptionalBool(FromKafkaField, false),
 	}
-	_, h.HasMaxReconsume = c.Fields.Get(names.maxReconsume)
+	_, h.HasMaxReconsume = r.get(names.maxReconsume)
 	h.MaxReconsumeTimes = r.OptionalInt32(names.maxReconsume, 0)
 	return h, r.Err()
 }
