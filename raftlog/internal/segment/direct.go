@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -113,7 +114,7 @@ func (d *direct) append(pieces [][]byte, end int64) error {
 			if len(rest) == 0 {
 				rest, pieces = pieces[0], pieces[1:]
 			}
-			n := copy(blocks[at-from:], rest)
+			n := memory.CopyCold(blocks[at-from:], rest)
 			at, rest = at+int64(n), rest[n:]
 		}
 		clear(blocks[at-from:])

@@ -1,0 +1,21 @@
+package memory
+
+import "unsafe"
+
+// lineBytes is the size of a line of the processor's caches.
+const lineBytes = 64
+
+// copyPastCaches takes slices of one length, which is coldFrom at least.
+func copyPastCaches(dst, src []byte) {
+	head := int(-uintptr(unsafe.Pointer(&dst[0])) % lineBytes)
+	lines := (len(dst) - head) / lineBytes
+	tail := head + lines*lineBytes
+	copy(dst[:head], src)
+	copyLines(&dst[head], &src[head], lines)
+	copy(dst[tail:], src[tail:])
+}
+
+// copyLines copies one line or more by non-temporal stores. dst is the beginning of a line.
+//
+//go:noescape
+func copyLines(dst, src *byte, lines int)
