@@ -40,10 +40,11 @@ type writer struct {
 	wake  notify.Signal
 
 	writing, syncing turn
-	flushing         turn         // held during a sync, and while a snapshot replaces the segments
-	async            atomic.Bool  // acknowledgements do not wait for syncs
-	ticker           *time.Ticker // async mode: when to sync; it stands still otherwise
-	unsynced         atomic.Bool  // something was written since the last sync began
+	flushing         turn          // held during a sync, and while a snapshot replaces the segments
+	async            atomic.Bool   // acknowledgements do not wait for syncs
+	ticker           *time.Ticker  // async mode: when to sync; it stands still otherwise
+	early            notify.Signal // async mode: sync before the ticker says so
+	unsynced         atomic.Bool   // something was written since the last sync began
 }
 
 // turn is a lock that may be held across file operations and the waits of simulated time.
@@ -54,7 +55,7 @@ func (t turn) lock()   { t <- struct{}{} }
 func (t turn) unlock() { <-t }
 
 func newWriter(l *Log) *writer {
-	w := &writer{l: l, wake: notify.NewSignal(), writing: newTurn(), syncing: newTurn(), flushing: newTurn()}
+	w := &writer{l: l, wake: notify.NewSignal(), early: notify.NewSignal(), writing: newTurn(), syncing: newTurn(), flushing: newTurn()}
 	w.handed.Store(l.seg().Last())
 	w.ticker = time.NewTicker(l.opt.FlushInterval)
 	if w.async.Store(l.opt.Flush == FlushAsync); !w.async.Load() {
@@ -128,6 +129,7 @@ func (w *writer) flushAtIntervals(ended <-chan struct{}) {
 		case <-ended:
 			return
 		case <-w.ticker.C:
+		case <-w.early:
 		}
 		if err := w.sync(); err != nil {
 			w.l.fail(err)
@@ -231,6 +233,9 @@ func (w *writer) write(work *appendWork) error {
 		return err
 	}
 	w.unsynced.Store(true) // not earlier: a sync that begins during the write would clear it without covering the write
+	if w.async.Load() && w.l.seg().RollNears() {
+		w.early.Notify()
+	}
 	if hard != nil {
 		w.l.seg().SetCommit(hard.Commit)
 	}

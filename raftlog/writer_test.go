@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -113,6 +114,32 @@ func TestAsyncAnswersDoNotWaitForASync(t *testing.T) {
 		synctest.Wait()
 		if durable, last := l.seg().Durable(), l.seg().Last(); durable < last {
 			t.Errorf("an interval after entry %d was acknowledged, only %d is on disk", last, durable)
+		}
+	})
+}
+
+// Appends stand still while a roll syncs the tail. With FlushAsync that could be all of an interval's writes.
+func TestAsyncLeavesARollLittleToSync(t *testing.T) {
+	const segmentBytes, commandBytes = 16 << 20, 32 << 10
+	bubble.Test(t, func(t *testing.T) {
+		cfg := loneConfig(vfs.NewMemory(), newListMachine())
+		cfg.Options.Flush, cfg.Options.SegmentBytes = FlushAsync, segmentBytes
+		cfg.Options.CheckpointBytes = 1 << 40 // a checkpoint syncs, too
+		l, err := Open(cfg)
+		must.OK(t, err)
+		defer closeLog(t, l)
+		var most, last uint64 // bytes without a sync
+		for len(l.Segments()) == 1 {
+			last = (l.seg().Last() - l.seg().Durable()) * commandBytes
+			most = max(most, last)
+			mustPropose(t, l, set("a", strings.Repeat("x", commandBytes)))
+			synctest.Wait() // no time passes, so no interval ends
+		}
+		if last > 1<<20 {
+			t.Errorf("the roll had to sync %d bytes", last)
+		}
+		if most < segmentBytes/3 {
+			t.Errorf("no more than %d bytes ever waited: syncs came long before the roll", most)
 		}
 	})
 }

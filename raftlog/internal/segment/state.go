@@ -26,11 +26,12 @@ type state struct {
 
 // tail is the segment that is appended to.
 type tail struct {
-	seg    *segment
-	file   vfs.File
-	seed   uint32
-	table  *table // shared with nobody until the segment is closed
-	synced int64  // bytes known to be durable
+	seg     *segment
+	file    vfs.File
+	seed    uint32
+	table   *table // shared with nobody until the segment is closed
+	synced  int64  // bytes known to be durable
+	syncing int64  // a sync has begun that covers the file up to here
 }
 
 // takes says whether entry i may be written into the tail: its table has no room for an entry below its first one, nor

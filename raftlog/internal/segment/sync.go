@@ -11,11 +11,24 @@ func (l *Log) Sync() error {
 	return l.syncTail()
 }
 
+// earlySyncBytes is how much has to be without a sync for RollNears to care.
+const earlySyncBytes = 1 << 20
+
+// RollNears says that more of the tail waits for a sync to begin than the tail has room left. Appends stand still while a roll syncs the tail, so
+// who syncs at intervals should do it now.
+func (l *Log) RollNears() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	t := &l.tail
+	waiting := t.seg.end - max(t.synced, t.syncing)
+	return waiting >= earlySyncBytes && waiting > t.seg.size-t.seg.end
+}
+
 // syncTail needs l.syncMu, which keeps the tail from being replaced.
 func (l *Log) syncTail() error {
 	l.mu.Lock()
 	file, end := l.tail.file, l.tail.seg.end
-	l.syncTo = l.last
+	l.syncTo, l.tail.syncing = l.last, end
 	fresh := end - l.tail.synced
 	l.mu.Unlock()
 	if fresh == 0 {
