@@ -87,7 +87,9 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 		}
 		syscall.Sync()
 		if v == apache {
-			err = apache.resume(ctx)
+			if err = apache.resume(ctx); err == nil && p.backlog {
+				err = startAtBacklog(ctx, apache.nameServer, groupOf(turn+1))
+			}
 		} else {
 			err = syscall.Kill(apache.pids[0], syscall.SIGSTOP)
 		}
@@ -110,9 +112,25 @@ func (s settings) javaArgs(p *program, v *server, turn int) []string {
 	args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp", s.home.RocketMQ + "/*",
 		"org.apache.rocketmq.example.benchmark." + p.args[0], "-n", v.nameServer}, p.args[1:])
 	if p.backlog {
-		args = append(args, "-g", fmt.Sprint("bench", turn))
+		args = append(args, "-g", groupOf(turn))
 	}
 	return args
+}
+
+func groupOf(turn int) string { return fmt.Sprint("bench", turn) }
+
+// startAtBacklog has a new group begin with the backlog's first message. Apache RocketMQ starts it there by itself only while that is in the page
+// cache, and else at the end (ConsumerManageProcessor.queryConsumerOffset).
+func startAtBacklog(ctx context.Context, nameServer, group string) error {
+	c, err := client.Dial(ctx, nameServer)
+	if err != nil {
+		return err
+	}
+	queues, err := c.Queues(ctx, "backlog")
+	for _, q := range queues {
+		err = errors.Join(err, c.StartGroup(ctx, q, group, 0))
+	}
+	return errors.Join(err, c.Close())
 }
 
 // resume lets Apache RocketMQ go on, and waits until its name server, which may have given it up meanwhile, knows it again.
