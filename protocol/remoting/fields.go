@@ -134,7 +134,7 @@ func (r *FieldReader) number(name, value string, bits int) int64 {
 	return n
 }
 
-// parseInt is strconv.ParseInt of a decimal number of 32 or 64 bits. Atoi takes half the time for a short one.
+// parseInt is strconv.ParseInt of a decimal number of 32 or 64 bits. Atoi has a faster way for a short one.
 func parseInt(s string, bits int) (int64, error) {
 	if n, err := strconv.Atoi(s); err == nil && (bits == 64 || n == int(int32(n))) {
 		return int64(n), nil
