@@ -75,10 +75,10 @@ var (
 )
 
 // drive lets a program drive the servers in turns, and returns the runs by server and round. The first server is Apache RocketMQ, which
-// has one more turn to warm up. In those of the others it stands still, since it takes a tenth of a processor when idle.
+// has one more turn to warm up.
 func (s settings) drive(ctx context.Context, servers []*server, p *program) (runs [][]measured, err error) {
 	runs, apache := make([][]measured, len(servers)), servers[0]
-	defer func() { err = errors.Join(err, apache.resume(ctx)) }()
+	defer func() { err = errors.Join(err, resumeAll(ctx, servers)) }()
 	for turn := -1; turn < s.rounds*len(servers); turn++ {
 		i := max(turn, 0) % len(servers)
 		v := servers[i]
@@ -86,12 +86,8 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 			continue
 		}
 		syscall.Sync()
-		if v == apache {
-			if err = apache.resume(ctx); err == nil && p.backlog {
-				err = startAtBacklog(ctx, apache.nameServer, groupOf(turn+1))
-			}
-		} else {
-			err = syscall.Kill(apache.pids[0], syscall.SIGSTOP)
+		if err = v.aloneOf(ctx, servers); err == nil && v == apache && p.backlog {
+			err = startAtBacklog(ctx, apache.nameServer, groupOf(turn+1))
 		}
 		if err != nil {
 			return nil, err
@@ -131,26 +127,6 @@ func startAtBacklog(ctx context.Context, nameServer, group string) error {
 		err = errors.Join(err, c.StartGroup(ctx, q, group, 0))
 	}
 	return errors.Join(err, c.Close())
-}
-
-// resume lets Apache RocketMQ go on, and waits until its name server, which may have given it up meanwhile, knows it again.
-func (v *server) resume(ctx context.Context) error {
-	if err := syscall.Kill(v.pids[0], syscall.SIGCONT); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	c, err := client.Dial(ctx, v.nameServer)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }() // it has only asked
-	for {
-		time.Sleep(time.Second)
-		if _, err := c.NewQueues(ctx, "bench"); err == nil || ctx.Err() != nil {
-			return err
-		}
-	}
 }
 
 // run starts the program and returns the rate in its line. CPU is counted between that and the line before.

@@ -26,6 +26,8 @@ type server struct {
 	flags                   []string // that the generator needs to connect
 	clientBy                []string // the command that runs the generator, if it is pinned
 	jvm                     bool
+	restless                bool // it takes a tenth of a processor when idle, so it is stopped while others have their turns
+	stopped                 bool
 	sham                    bool   // it is the null broker or the bare one
 	dir                     string // its files
 	pids                    []int  // of its nodes

@@ -73,8 +73,9 @@ func timed(args []string, d time.Duration) []string {
 }
 
 // takeTurns returns the runs by server and round, and none of a server that can't run the load. Each round begins with another server.
-func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args []string) ([][]measured, error) {
-	runs := make([][]measured, len(servers))
+func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args []string) (runs [][]measured, err error) {
+	defer func() { err = errors.Join(err, resumeAll(ctx, servers)) }()
+	runs = make([][]measured, len(servers))
 	if err := l.tidy(ctx, servers...); err != nil {
 		return nil, err
 	}
@@ -84,6 +85,9 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 			i := (turn + round) % len(servers)
 			if !servers[i].takes(&l) {
 				continue
+			}
+			if err := servers[i].aloneOf(ctx, servers); err != nil {
+				return nil, err
 			}
 			var m measured
 			err := l.run(servers[i], &warmers[i], func() (err error) {

@@ -1,0 +1,57 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// aloneOf stops the restless servers for another one's turn, and lets that one go on.
+func (v *server) aloneOf(ctx context.Context, servers []*server) error {
+	for _, other := range servers {
+		if other == v || !other.restless {
+			continue
+		}
+		if err := syscall.Kill(other.pids[0], syscall.SIGSTOP); err != nil {
+			return err
+		}
+		other.stopped = true
+	}
+	return v.resume(ctx)
+}
+
+// resume lets a stopped Apache RocketMQ go on, and waits until its name server, which may have given it up meanwhile, knows it again. In the
+// first second it catches up on its timers.
+func (v *server) resume(ctx context.Context) error {
+	if !v.stopped {
+		return nil
+	}
+	if err := syscall.Kill(v.pids[0], syscall.SIGCONT); err != nil {
+		return err
+	}
+	v.stopped = false
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	c, err := client.Dial(ctx, v.nameServer)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // it has only asked
+	for {
+		time.Sleep(time.Second)
+		if _, err := c.NewQueues(ctx, "bench"); err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// resumeAll ends the turns.
+func resumeAll(ctx context.Context, servers []*server) (err error) {
+	for _, v := range servers {
+		err = errors.Join(err, v.resume(ctx))
+	}
+	return err
+}
