@@ -3,6 +3,7 @@ package rocketcompat
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/duolog/duolog/protocol/remoting"
@@ -164,11 +165,14 @@ func (f *Front) skip(p *puller, offset message.Offset, size int) {
 		"offset", offset, "group", p.Group, "bytes", size, "limit", maxBodyBytes)
 }
 
+// usualTableBytes is room for a message's id, tag and keys.
+const usualTableBytes = 128
+
 // show makes the message that a consumer gets of a record. It is valid until the next call.
 func (p *puller) show(found *rocketcore.Found, r *message.Record, attributes *message.Attributes, offset message.Offset) *Delivered {
 	p.last.Message = message.Bare(r, attributes)
 	p.last.place(p.Topic, p.QueueID, found, r, offset)
-	p.table = message.AppendProperties(p.table[:0], r, p.last.Form)
+	p.table = message.AppendProperties(slices.Grow(p.table[:0], usualTableBytes), r, p.last.Form)
 	p.last.Table = p.table
 	if p.front.showsMore(found, len(p.table)) {
 		p.last = p.front.deliver(p.Topic, p.QueueID, found, *r, attributes, offset)

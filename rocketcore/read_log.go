@@ -41,7 +41,7 @@ type reading struct {
 	picked  []place
 	found   []Found
 	before  []int64 // see eachLogged
-	buffers []*memory.Block
+	buffers []memory.Block
 }
 
 var readings = sync.Pool{New: func() any { return new(reading) }}
@@ -50,15 +50,14 @@ var readings = sync.Pool{New: func() any { return new(reading) }}
 const keptBatches = 1024
 
 func (r *reading) release() {
-	for _, b := range r.buffers {
-		b.Release()
+	for i := range r.buffers {
+		r.buffers[i].Release()
 	}
 	if cap(r.picked) > keptBatches {
 		*r = reading{buffers: r.buffers}
 	}
 	clear(r.picked)
 	clear(r.found)
-	clear(r.buffers)
 	r.picked, r.found, r.buffers = r.picked[:0], r.found[:0], r.buffers[:0]
 	readings.Put(r)
 }
@@ -80,13 +79,14 @@ func (l *loader) load(places []place) ([]Found, error) {
 	}
 	out = slices.Grow(out, len(places))
 	for len(places) > 0 {
-		found, ok, err := l.inMemory(&places[0])
-		if ok {
-			out, places = append(out, found), places[1:]
-			continue
-		}
-		n := l.store.together(places)
-		if err == nil {
+		var err error
+		n := 1
+		if kept := l.inMemory(&places[0]); kept != nil {
+			if out, err = l.found(&places[0], kept.home, out); err == nil {
+				out[len(out)-1].kept = kept
+			}
+		} else {
+			n = l.store.together(places)
 			out, err = l.loadTogether(places[:n], out)
 		}
 		if err != nil {
@@ -100,18 +100,16 @@ func (l *loader) load(places []place) ([]Found, error) {
 	return out, nil
 }
 
-// inMemory shows a batch by its records, if those are wanted and at hand.
-func (l *loader) inMemory(p *place) (f Found, ok bool, err error) {
+// inMemory returns a batch's records, if those are wanted and at hand.
+func (l *loader) inMemory(p *place) *decodedBatch {
 	if !l.records || p.Count == 1 && p.Size <= inPlaceBytes {
-		return Found{}, false, nil
+		return nil
 	}
 	kept, _ := l.store.decoded.get(message.NewPosition(p.Index, p.Ordinal)) // why it can't be decoded is said when it is to be
 	if kept == nil || len(kept.records) != p.Count {
-		return Found{}, false, nil
+		return nil
 	}
-	f, err = l.found(p, kept.home)
-	f.kept = kept
-	return f, err == nil, err
+	return kept
 }
 
 // load reads one batch.
@@ -152,9 +150,9 @@ func (l *loader) buffer(n int) []byte {
 	if l.memory == nil {
 		return make([]byte, n)
 	}
-	b := new(memory.Block)
-	l.memory.buffers = append(l.memory.buffers, b)
-	return b.Allocate(n)
+	m := l.memory
+	m.buffers = append(m.buffers, memory.Block{})
+	return m.buffers[len(m.buffers)-1].Allocate(n)
 }
 
 // loadTogether reads places that lie side by side, and adds what stands there to out.
@@ -176,32 +174,30 @@ func (l *loader) loadTogether(places []place, out []Found) ([]Found, error) {
 	for i := range places {
 		p := &places[i]
 		at := p.Offset - first.Offset
-		f, err := l.verify(p, buf[at:at+uint32(p.Size):at+uint32(p.Size)])
-		if err != nil {
+		if out, err = l.verify(p, buf[at:at+uint32(p.Size):at+uint32(p.Size)], out); err != nil {
 			return out, err
 		}
-		out = append(out, f)
 	}
 	return out, nil
 }
 
-// verify checks that the bytes are the batch that the index describes, whole and unchanged.
-func (l *loader) verify(p *place, b []byte) (Found, error) {
+// verify checks that the bytes are the batch that the index describes, whole and unchanged, and adds it to out.
+func (l *loader) verify(p *place, b []byte, out []Found) ([]Found, error) {
 	s, v := l.store, l.view
 	cmd, err := state.ReadAppend(b)
 	if err != nil {
-		return Found{}, s.corrupt(p, "the command's head does not match its checksum")
+		return out, s.corrupt(p, "the command's head does not match its checksum")
 	}
 	if cmd.Queue != v.key && (p.prepared == 0 || p.queue == v.id) {
-		return Found{}, s.corrupt(p, "it holds a batch of queue "+cmd.Queue.String())
+		return out, s.corrupt(p, "it holds a batch of queue "+cmd.Queue.String())
 	}
 	if reason := state.Damage(cmd.Batch, p.Count); reason != "" {
-		return Found{}, s.corrupt(p, reason)
+		return out, s.corrupt(p, reason)
 	}
-	f, err := l.found(p, cmd.Queue)
-	if err != nil {
-		return Found{}, err
+	if out, err = l.found(p, cmd.Queue, out); err != nil {
+		return out, err
 	}
+	f := &out[len(out)-1]
 	if cmd.LogAppendTime {
 		cmd.Batch.SetLogAppendTime(f.Time)
 	}
@@ -209,20 +205,22 @@ func (l *loader) verify(p *place, b []byte) (Found, error) {
 	if l.whole {
 		f.command = b
 	}
-	return f, nil
+	return out, nil
 }
 
-// found is what the index and the view know of a batch that was stored for the queue home.
-func (l *loader) found(p *place, home message.Queue) (Found, error) {
+// found adds to out what the index and the view know of a batch that was stored for the queue home. A Found is large, so it is filled where it stays.
+func (l *loader) found(p *place, home message.Queue, out []Found) ([]Found, error) {
 	time, err := l.timeOf(p)
 	if err != nil {
-		return Found{}, err
+		return out, err
 	}
-	return Found{
-		Queue: l.view.key, BaseOffset: message.Offset(p.Base), Count: p.Count,
-		Position: message.NewPosition(p.Index, p.Ordinal), Time: time, Term: l.view.leaderships.At(p.Index).Term,
-		TagHash: int64(p.Tag), HasTagHash: p.HasTag, Prepared: p.prepared, Home: home, Due: p.due, Size: p.Size,
-	}, nil
+	out = append(out, Found{})
+	f := &out[len(out)-1]
+	f.Queue, f.Home = l.view.key, home
+	f.BaseOffset, f.Count, f.Size = message.Offset(p.Base), p.Count, p.Size
+	f.Position, f.Time, f.Term = message.NewPosition(p.Index, p.Ordinal), time, l.view.leaderships.At(p.Index).Term
+	f.TagHash, f.HasTagHash, f.Prepared, f.Due = int64(p.Tag), p.HasTag, p.prepared, p.due
+	return out, nil
 }
 
 // timeOf is the log time of a batch's entry.

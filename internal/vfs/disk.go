@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
@@ -161,18 +162,34 @@ func (d *diskFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // readCached fills as much of p as takes no wait for the disk. What goes wrong is for the ordinary read to tell.
-func (d *diskFile) readCached(p []byte, off int64) (n int) {
+func (d *diskFile) readCached(p []byte, off int64) int {
 	if off < 0 || d.alwaysWaits.Load() { // to the system, -1 is the file's position
 		return 0
 	}
-	_ = d.raw.Control(func(fd uintptr) {
-		var err error
-		if n, err = nowait.ReadCached(fd, p, off); errors.Is(err, errors.ErrUnsupported) {
-			d.alwaysWaits.Store(true)
-		}
-	})
-	return n
+	r := cachedReads.Get().(*cachedRead)
+	defer cachedReads.Put(r)
+	r.into, r.off, r.n, r.err = p, off, 0, nil
+	_ = d.raw.Control(r.call)
+	if r.into = nil; errors.Is(r.err, errors.ErrUnsupported) {
+		d.alwaysWaits.Store(true)
+	}
+	return r.n
 }
+
+// cachedRead is a call of readCached. It is no closure, which each call would have to allocate.
+type cachedRead struct {
+	call func(fd uintptr)
+	into []byte
+	off  int64
+	n    int
+	err  error
+}
+
+var cachedReads = sync.Pool{New: func() any {
+	r := new(cachedRead)
+	r.call = func(fd uintptr) { r.n, r.err = nowait.ReadCached(fd, r.into, r.off) }
+	return r
+}}
 
 func (d *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := d.f.WriteAt(p, off)

@@ -124,10 +124,15 @@ func isV6(host netip.AddrPort) bool { return host.Addr().Is6() && !host.Addr().I
 
 // appendHost writes an address and an int32 port. An address that is not set is written as 0.0.0.0.
 func appendHost(dst []byte, host netip.AddrPort) []byte {
-	if addr := host.Addr().As16(); isV6(host) {
-		dst = append(dst, addr[:]...)
-	} else {
-		dst = append(dst, addr[12], addr[13], addr[14], addr[15])
+	switch addr := host.Addr().Unmap(); {
+	case addr.Is4():
+		four := addr.As4()
+		dst = append(dst, four[0], four[1], four[2], four[3])
+	case addr.Is6():
+		sixteen := addr.As16()
+		dst = append(dst, sixteen[:]...)
+	default:
+		dst = append(dst, 0, 0, 0, 0)
 	}
 	return binary.BigEndian.AppendUint32(dst, uint32(host.Port()))
 }

@@ -37,6 +37,13 @@ const (
 const separators = "\x01\x02"
 
 func hasSeparator[T string | []byte](s T) bool {
+	const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
+	for ; len(s) >= 8; s = s[8:] { // passes over eight bytes at a time while none is as low as a separator
+		w := uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 | uint64(s[4])<<32 | uint64(s[5])<<40 | uint64(s[6])<<48 | uint64(s[7])<<56
+		if (w-3*lowBits)&^w&highBits != 0 {
+			break
+		}
+	}
 	for i := range len(s) {
 		if c := s[i]; c == separators[0] || c == separators[1] {
 			return true

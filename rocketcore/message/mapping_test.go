@@ -306,3 +306,17 @@ func TestManyHeaders(t *testing.T) {
 		t.Errorf("dropped %d of %d, %d left", dropped, total, len(m.Properties))
 	}
 }
+
+func TestSeparatorIsFoundAtEveryPlace(t *testing.T) {
+	for _, filler := range []byte{0, 3, 'a', 0x81, 0xff} {
+		for at := range 25 {
+			for c := range 256 {
+				b := bytes.Repeat([]byte{filler}, 25)
+				b[at] = byte(c)
+				if want := c == 1 || c == 2; hasSeparator(b) != want || hasSeparator(string(b)) != want {
+					t.Fatalf("%q: want %v", b, want)
+				}
+			}
+		}
+	}
+}

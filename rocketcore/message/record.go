@@ -113,7 +113,8 @@ func (it *Iterator) Open(b Batch, l Limits) error {
 	if err != nil {
 		return err
 	}
-	it.walk, it.pooled, it.err = newWalk(b, body, l), pooled, nil
+	it.walk = newWalk(b, body, l)
+	it.pooled, it.err = pooled, nil
 	return nil
 }
 
@@ -172,7 +173,9 @@ func (it *Iterator) Close() {
 		giveBuffer(it.pooled)
 		it.pooled = nil
 	}
-	it.walk.rest, it.raw, it.record = nil, rawRecord{}, Record{}
+	it.walk.rest = nil
+	it.raw = rawRecord{}
+	it.record = Record{}
 	it.headers = it.headers[:cap(it.headers)]
 	for i := range it.headers {
 		it.headers[i].Value = nil // the names are known when the iterator is opened again
