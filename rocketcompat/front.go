@@ -116,6 +116,7 @@ type Front struct {
 	counters *counters
 	resets   resets
 	pops     pops
+	expected *expectedPulls
 	traffic  *traffic
 	started  time.Time
 	disk     func() DiskSpace
@@ -202,6 +203,8 @@ func New(cfg Config) (*Front, error) {
 	f.clients.update = f.lists.update
 	f.notices = newNotices(f.notify, f.clients.all)
 	f.locks = newLocks(lockNode{f, cfg.Locks}, f.options, cfg.Now, f.clients.lives, func(group string) { f.notices.tell(f.clients.all(group)) })
+	f.expected = newExpectedPulls()
+	f.expected.startReaders(f.ctx, &f.stopped)
 	f.stopped.Add(4)
 	go f.followRouteNotes()
 	go f.watchTraffic()
@@ -262,6 +265,7 @@ func (f *Front) sweep() {
 	ctx, cancel := context.WithTimeout(context.Background(), f.options().MetadataWait)
 	defer cancel()
 	f.resets.expire(f.now())
+	f.expected.expire(f.now())
 	f.forgetFailures(ctx)
 	f.sweepLent(ctx)
 }

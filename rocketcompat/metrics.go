@@ -9,7 +9,7 @@ type counters struct {
 
 	retries, dead, repeated metrics.Counter
 
-	coldHeld metrics.Counter
+	coldHeld, readAhead metrics.Counter
 
 	oversized, relayed, declined, unsigned metrics.Counter
 
@@ -29,6 +29,8 @@ func newCounters(r *metrics.Registry) *counters {
 			"Messages that were read for RocketMQ consumers and did not match their SQL92 expressions."),
 		coldHeld: r.Counter("duolog_rocketmq_cold_pulls_held_total",
 			"Pulls of cold data that had to wait, because their group or their broker was over its threshold."),
+		readAhead: r.Counter("duolog_rocketmq_pulls_read_ahead_total",
+			"Pulls whose messages were read while the consumer was still busy with the last ones."),
 		unsigned: r.Counter("duolog_rocketmq_refused_signatures_total",
 			"Requests of RocketMQ clients whose signature is missing or does not fit."),
 		relayed: r.Counter("duolog_rocketmq_relayed_requests_total",

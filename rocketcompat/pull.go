@@ -38,7 +38,7 @@ func pull(r *request) remoting.Answer {
 	}
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
 		body := messageBody{front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Via), expected: p.MaxMessages}
-		p.Take = body.add
+		p.Take, p.body = body.add, &body
 		pulled, err := r.front.Pull(ctx, p)
 		if err == nil {
 			err = body.failed
@@ -101,6 +101,8 @@ type Pull struct {
 	// Take gets each message; it is valid until Take returns. False says that there is no room for it: the pull ends before it. There
 	// must be room for one.
 	Take func(m *Delivered) bool
+
+	body *messageBody // to which Take adds, if it does; only such a pull can be read ahead
 }
 
 // defaultPullMessages is what clients ask for by default, and upstream's default limit.
@@ -157,7 +159,7 @@ func (f *Front) Pull(ctx context.Context, p *Pull) (Pulled, error) {
 	if err := f.afterPop(ctx, pull); err != nil {
 		return Pulled{}, err
 	}
-	pulled, err := pull.readLimited(ctx)
+	pulled, err := pull.readFirst(ctx)
 	if err == nil && p.Suspend > 0 && pulled.Code == remoting.PullNotFound {
 		began := time.Now()
 		pulled, err = pull.wait(ctx, pulled)
