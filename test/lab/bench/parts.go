@@ -15,6 +15,7 @@ type load struct {
 	warm    bool     // each server does it first until its rate is steady
 	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmer. If it writes, all topics go after each run
 	bare    bool     // the bare broker takes turns, too
+	long    bool     // it lasts longTimes as long as the others
 	flatOut bool     // its rate is given, but none that a server reaches: the one that it does reach is the result
 }
 
@@ -79,6 +80,15 @@ func raw(l load) load {
 	return l
 }
 
+// longTimes makes a load write several times what the kernel keeps waiting for the disk, which is a fifth of the memory.
+const longTimes = 10
+
+// sustained is a load that goes on until the page cache is no help.
+func sustained(l load) load {
+	l.long = true
+	return l
+}
+
 // smallBatches is a load whose records are written in batches of 16 KiB.
 func smallBatches(l load) load {
 	writes := &l.args
@@ -98,6 +108,12 @@ var parts = []part{
 			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany), raw(produceSmall),
 			consume, raw(consume), consumeCold,
 		},
+	},
+	{
+		name: "sustained", title: "Producing for longer",
+		method:  "These runs last ten times as long. They write more than the kernel lets wait for the disk, so Apache Kafka has to pay for its writes within the run.",
+		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
+		loads: []load{sustained(produceOne), sustained(produceMany)},
 	},
 	{
 		name: "batches", title: "Batches of 16 KiB",

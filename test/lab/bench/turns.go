@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -24,6 +25,9 @@ func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 			return nil, err
 		}
 		args := timed(l.args, s.duration)
+		if l.long {
+			args = timed(l.args, longTimes*s.duration)
+		}
 		if l.half {
 			most, err := s.most(ctx, servers, l, args, t.slowest(i-1))
 			if err != nil {
@@ -116,6 +120,9 @@ func (l *load) run(v *server, w *warmer, run func() error) error {
 		if err := node.DropCaches(v.dir); err != nil {
 			return err
 		}
+	}
+	if l.long {
+		return withFullCache(filepath.Dir(v.dir), run)
 	}
 	if l.bulk {
 		return w.run(run)
