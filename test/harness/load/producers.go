@@ -84,7 +84,7 @@ func isRetriable(err error) bool {
 	var rocket int // the client has only a sentence for it
 	switch {
 	case errors.As(err, &kafka):
-		return kafka.Retriable
+		return kafka.Retriable || kafka == kerr.ConcurrentTransactions // clients retry it, though franz-go's table does not say so
 	case errors.As(err, &ibm):
 		return kerr.IsRetriable(kerr.ErrorForCode(int16(ibm)))
 	}
