@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -23,6 +24,9 @@ func TestNewEntriesAreScannedInMemory(t *testing.T) {
 	for i := range 20 {
 		mustPropose(t, l, set("small", fmt.Sprint(i)))
 		mustPropose(t, l, set("large", string(bytes.Repeat([]byte{byte('a' + i)}, 2*smallOptions.BundleBytes))))
+	}
+	for l.Applied() < Index(l.seg().Last()) { // a proposal may have its answer first
+		runtime.Gosched()
 	}
 	first := Index(l.seg().First())
 	collect := func(scan func(fn func(*Entry) error) error) (list []string) {
