@@ -2,7 +2,7 @@
 //
 // A checkpoint is a manifest that names runs. A run is an immutable file of records in key order; a later run's record
 // supersedes an earlier one's, a record without value deletes. Writing a checkpoint adds one run with what has changed,
-// and folds all runs into one when the small ones outweigh the large. A manifest is published by renaming it into place
+// and now and then folds several runs into one (fold.go). A manifest is published by renaming it into place
 // after everything that it names is synced, and the newest two stay, so that a damaged one has a predecessor.
 //
 //	s, err := checkpoint.Open(fs, "shard-1/ckpt")
@@ -62,6 +62,8 @@ type Snapshot struct {
 type Store struct {
 	fs  vfs.FS
 	dir string
+
+	added int64 // bytes of the runs that Write has added behind the first one
 
 	mu     sync.Mutex
 	kept   []*Snapshot // at most two, newest first
@@ -152,12 +154,11 @@ func (s *Store) Write(m Meta, records func(Emit) error) error {
 	if delta.records > 0 {
 		runs = append(runs, delta)
 	}
-	if foldWorthwhile(runs) {
-		folded, err := s.fold(m.Index, runs)
-		if err != nil {
-			return err
-		}
-		runs = []runInfo{folded}
+	if len(base) > 0 {
+		s.added += delta.bytes
+	}
+	if runs, err = s.fold(m.Index, runs); err != nil {
+		return err
 	}
 	return s.publish(m, runs)
 }

@@ -79,7 +79,7 @@ func TestRandomHistoryReadsBackAfterEveryWrite(t *testing.T) {
 		}
 		names, err := fs.List("c")
 		must.OK(t, err)
-		if len(names) > 2*(foldAfter+3) {
+		if len(names) > 2*(mostRuns+3) {
 			t.Fatalf("at %d: %d files stay: %v", index, len(names), names)
 		}
 	}

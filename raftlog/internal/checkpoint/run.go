@@ -21,7 +21,6 @@ const (
 	runMagic    = "DLRUN001"
 	maxKeyBytes = 1 << 16
 	maxValue    = 64 << 20
-	foldAfter   = 8 // runs
 	runBuffer   = 64 << 10
 	syncEvery   = 8 << 20 // keeps the disk's write-back even while a large run is written
 )
@@ -137,39 +136,24 @@ func (s *Store) writeDelta(index uint64, records func(Emit) error) (runInfo, err
 	return w.finish()
 }
 
-// foldWorthwhile says that the runs after the first outweigh it, or are many: amortised, a record is rewritten a
-// logarithmic number of times.
-func foldWorthwhile(runs []runInfo) bool {
-	if len(runs) < 2 {
-		return false
-	}
-	var rest int64
-	for _, r := range runs[1:] {
-		rest += r.bytes
-	}
-	return len(runs) > foldAfter || rest > runs[0].bytes
-}
-
-// fold merges runs into one without deletions.
-func (s *Store) fold(index uint64, runs []runInfo) (runInfo, error) {
-	w, err := s.newRun(index)
-	if err != nil {
-		return runInfo{}, err
-	}
-	if err := s.merge(runs, w.add); err != nil {
-		return runInfo{}, w.abandon(err)
-	}
-	return w.finish()
-}
-
 // Records yields every live record in key order. Damage in a run is an error that wraps ErrDamaged, and may come only
 // after the last record: see Verify.
 func (p *Snapshot) Records(yield func(key, value []byte) error) error {
-	return p.store.merge(p.runs, func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) })
+	return p.store.merge(p.runs, living(func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) }))
 }
 
-// merge yields the live records of runs, where a later run wins. Key and value are valid until yield returns.
-func (s *Store) merge(runs []runInfo, yield func(key, value []byte) error) error {
+// living passes on all records but deletions.
+func living(yield Emit) Emit {
+	return func(key, value []byte) error {
+		if value == nil {
+			return nil
+		}
+		return yield(key, value)
+	}
+}
+
+// merge yields the records of runs, deletions too, where a later run wins. Key and value are valid until yield returns.
+func (s *Store) merge(runs []runInfo, yield Emit) error {
 	cursors := make([]*cursor, 0, len(runs))
 	defer func() {
 		for _, c := range cursors {
@@ -196,10 +180,8 @@ func (s *Store) merge(runs []runInfo, yield func(key, value []byte) error) error
 		if least == nil {
 			return nil
 		}
-		if least.value != nil {
-			if err := yield(least.key, least.value); err != nil {
-				return err
-			}
+		if err := yield(least.key, least.value); err != nil {
+			return err
 		}
 		for _, c := range cursors {
 			if c != least && !c.done && bytes.Equal(c.key, least.key) {
