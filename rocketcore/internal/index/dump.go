@@ -257,7 +257,7 @@ func (m *Memory) loadEntries(queue uint64, base, before int64, origin uint64, ro
 		if e.Index < m.origin || e.Index-m.origin >= 1<<32 {
 			return fmt.Errorf("an index entry of queue %d lies outside of its segment", queue)
 		}
-		if i, ok := m.newest[queue]; ok && m.runs[i].End != e.Base {
+		if i, ok := m.newest.of(queue); ok && m.runs[i].End != e.Base {
 			return fmt.Errorf("index entries of queue %d jump from %d to %d", queue, m.runs[i].End, e.Base)
 		}
 		hint = m.Add(queue, &e, before, hint)

@@ -18,7 +18,7 @@ type Memory struct {
 
 	origin  uint64 // indexes are stored relative to it; 0 until the first
 	runs    []memoryRun
-	newest  map[uint64]uint32 // queue → its newest run
+	newest  newestRuns
 	chunks  [][]packed
 	tables  []uint32
 	used    int // of the last chunk
@@ -38,6 +38,29 @@ type memoryRun struct {
 	table, room uint32
 }
 
+// newestRuns has the newest run of each queue, plus one. Queues are numbered as they are opened, so those of a topic share a few pages. With an
+// entry for each queue the map would outgrow the processor's caches, and grow anew in each segment.
+type newestRuns map[uint64]*[pageQueues]uint32
+
+const pageQueues = 32
+
+func (n newestRuns) of(queue uint64) (run uint32, ok bool) {
+	page := n[queue/pageQueues]
+	if page == nil || page[queue%pageQueues] == 0 {
+		return 0, false
+	}
+	return page[queue%pageQueues] - 1, true
+}
+
+func (n newestRuns) set(queue uint64, run uint32) {
+	page := n[queue/pageQueues]
+	if page == nil {
+		page = new([pageQueues]uint32)
+		n[queue/pageQueues] = page
+	}
+	page[queue%pageQueues] = run + 1
+}
+
 const (
 	chunkEntries = 4096
 	firstBlock   = 4
@@ -45,7 +68,7 @@ const (
 )
 
 func newMemory(sequence, from uint64, guard sync.Locker) *Memory {
-	return &Memory{sequence: sequence, from: from, guard: guard, newest: map[uint64]uint32{}}
+	return &Memory{sequence: sequence, from: from, guard: guard, newest: newestRuns{}}
 }
 
 // Sequence is the segment's.
@@ -69,7 +92,7 @@ func (m *Memory) Add(queue uint64, e *Entry, before int64, hint uint32) uint32 {
 	if m.origin == 0 {
 		m.origin = e.Index
 	}
-	i, ok := m.newest[queue]
+	i, ok := m.newest.of(queue)
 	if ok {
 		if r := &m.runs[i]; r.End != e.Base {
 			panic(fmt.Sprintf("queue %d goes on at offset %d, it ended at %d", queue, e.Base, r.End))
@@ -90,7 +113,7 @@ func (m *Memory) Add(queue uint64, e *Entry, before int64, hint uint32) uint32 {
 	r.block = m.allocate(firstBlock)
 	i = uint32(len(m.runs))
 	m.runs = append(m.runs, r)
-	m.newest[queue] = i
+	m.newest.set(queue, i)
 	m.push(&m.runs[i], p, e)
 	return i
 }
@@ -178,7 +201,7 @@ func (m *Memory) entry(r *memoryRun, i int) Entry {
 func (m *Memory) Find(queue uint64, after int64) (Run, bool, error) {
 	m.guard.Lock()
 	defer m.guard.Unlock()
-	i, ok := m.newest[queue]
+	i, ok := m.newest.of(queue)
 	if !ok {
 		return Run{}, false, nil
 	}

@@ -177,7 +177,7 @@ func (b sentBatch) last() int32 { return int32((int64(b.first) + int64(b.count) 
 // offer decides about a batch that would be stored at offset base, at a log time and position. Positions rise from call to call. It
 // returns the batch's first place if it was stored before, or why it can't be. Only a batch that may be stored changes the table.
 func (t *Producers) offer(k ProducerKey, b sentBatch, base, time int64, at uint64) (*knownBatch, error) {
-	r := t.row(k)
+	r := t.rowInTurn(k)
 	if r == nil {
 		return nil, t.welcome(k, b, base, time, at)
 	}

@@ -13,6 +13,7 @@ type table[K comparable, V any] struct {
 	slabs  [][]row[K, V]
 	free   []uint32
 	used   uint32
+	guess  uint32 // the place behind the row that rowInTurn found last
 
 	changed changedRows[K] // since the last checkpoint was begun
 	writing *writing[K]    // the checkpoint that was begun and not released
@@ -54,6 +55,23 @@ func (t *table[K, V]) row(k K) *row[K, V] {
 		return nil
 	}
 	return t.at(place)
+}
+
+// rowInTurn is row for Apply alone, where rows are often asked for in the order in which they came: a request has a batch for one partition after
+// another. The next row is then in the processor's caches, and its key in a large map is not.
+func (t *table[K, V]) rowInTurn(k K) *row[K, V] {
+	var none K // a free place has this key
+	if t.guess < t.used && k != none {
+		if r := t.at(t.guess); r.key == k {
+			t.guess++
+			return r
+		}
+	}
+	r := t.row(k)
+	if r != nil {
+		t.guess = r.place + 1
+	}
+	return r
 }
 
 // get returns a value to look at, nil if there is none.

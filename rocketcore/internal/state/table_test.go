@@ -159,3 +159,18 @@ func BenchmarkTouchAgain(b *testing.B) {
 		table.touch(r)
 	}
 }
+
+// TestRowsInTurnAreTheRows asks mostly for one key after another, while rows come and go. Free places have the key 0.
+func TestRowsInTurnAreTheRows(t *testing.T) {
+	const keys = 8
+	r, table, k := rand.New(rand.NewPCG(1, 0)), testTable(), 0
+	for range 10_000 {
+		if other := r.IntN(keys); r.IntN(4) == 0 && !table.remove(other) {
+			table.add(other, "")
+		}
+		k = (k + 1 + r.IntN(5)/4) % keys
+		if got, want := table.rowInTurn(k), table.row(k); got != want {
+			t.Fatalf("key %d has the row %+v, want %+v", k, got, want)
+		}
+	}
+}
