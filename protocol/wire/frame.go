@@ -61,7 +61,7 @@ func (c *Conn) Unreserve(f Frame, bytes int64) {
 type heldBytes struct {
 	budget   *Budget
 	grant    grantOf
-	paced    func() // tells the pacer that the frame is served; may be nil
+	place    *place
 	released atomic.Bool
 	memory   memory.Block
 }
@@ -69,9 +69,7 @@ type heldBytes struct {
 func (h *heldBytes) release() {
 	if h.released.CompareAndSwap(false, true) {
 		h.budget.release(h.grant)
-		if h.paced != nil {
-			h.paced()
-		}
+		h.place.leave()
 	}
 }
 
@@ -174,7 +172,7 @@ func (c *Conn) readBody(size int, held *heldBytes) ([]byte, error) {
 	if err := c.fillBody(body, 0); err != nil {
 		return nil, err
 	}
-	held.paced = c.listener.pacer.admit(c.ctx, size)
+	held.place = c.listener.pacer.admit(c.ctx, size)
 	for have < size {
 		next := grown(have, size)
 		if err := c.acquire(&held.grant, next-have); err != nil {
@@ -186,6 +184,7 @@ func (c *Conn) readBody(size int, held *heldBytes) ([]byte, error) {
 		}
 		have = next
 	}
+	held.place.read()
 	return body, nil
 }
 

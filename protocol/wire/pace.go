@@ -2,7 +2,7 @@ package wire
 
 import (
 	"context"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -11,10 +11,13 @@ import (
 const (
 	// pacedFrom is the size from which on frames are paced. Smaller ones never wait.
 	pacedFrom = 256 << 10
-	// paceHold is how long a frame keeps others waiting at most. One that takes longer has a slow client or a stalled log, and no busy node.
-	paceHold = 100 * time.Millisecond
+	// paceReading is how long a frame that is being read keeps others waiting at most. One that takes longer has a slow client.
+	paceReading = 100 * time.Millisecond
+	// paceServing is the same for one that has been read. It outlasts the stalls of a busy disk, in which more frames would only pile up. A shard that
+	// has lost its majority stalls for longer, and the frames for other shards have to get past it.
+	paceServing = 500 * time.Millisecond
 	// pacePatience is how long a frame waits at most.
-	pacePatience = 250 * time.Millisecond
+	pacePatience = time.Second
 )
 
 // pacer leaves large frames in their sockets while the node has enough of them to work on. Read at once, each connection's next frame would only
@@ -32,8 +35,8 @@ func newPacer(limit int64) *pacer {
 	return &pacer{limit, semaphore.NewWeighted(limit)}
 }
 
-// admit waits until a frame is to be read. done, unless it is nil, is to be called when the frame has been served.
-func (p *pacer) admit(ctx context.Context, size int) (done func()) {
+// admit waits until a frame is to be read, and returns its place, or nil if it has none.
+func (p *pacer) admit(ctx context.Context, size int) *place {
 	if p == nil || size < pacedFrom {
 		return nil
 	}
@@ -43,10 +46,36 @@ func (p *pacer) admit(ctx context.Context, size int) (done func()) {
 	if p.bytes.Acquire(ctx, weight) != nil {
 		return nil
 	}
-	release := sync.OnceFunc(func() { p.bytes.Release(weight) })
-	late := time.AfterFunc(paceHold, release)
-	return func() {
-		late.Stop()
-		release()
+	taken := &place{pacer: p, weight: weight}
+	taken.late = time.AfterFunc(paceReading, taken.free)
+	return taken
+}
+
+// place is a frame's share of what a pacer lets in. Its methods may be called on nil.
+type place struct {
+	pacer  *pacer
+	weight int64
+	late   *time.Timer
+	freed  atomic.Bool
+}
+
+// read says that the whole frame has come.
+func (p *place) read() {
+	if p != nil && p.late.Stop() {
+		p.late.Reset(paceServing)
+	}
+}
+
+// leave says that the frame has been served, or never will be.
+func (p *place) leave() {
+	if p != nil {
+		p.late.Stop()
+		p.free()
+	}
+}
+
+func (p *place) free() {
+	if p.freed.CompareAndSwap(false, true) {
+		p.pacer.bytes.Release(p.weight)
 	}
 }

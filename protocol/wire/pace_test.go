@@ -13,24 +13,31 @@ func TestPacer(t *testing.T) {
 	const limit, large = 4 * pacedFrom, 2 * pacedFrom
 	for name, c := range map[string]struct {
 		before int           // large frames that came first
+		read   bool          // they have come whole
 		served time.Duration // each takes so long; 0: for ever
 		size   int
 		waits  time.Duration
 	}{
-		"room":                  {1, 0, large, 0},
-		"a small frame":         {2, 0, pacedFrom - 1, 0},
-		"larger than the limit": {1, 0, 100 * limit, 0},
-		"a busy node":           {4, 5 * time.Millisecond, large, 10 * time.Millisecond},
-		"stalled clients":       {2, 0, large, paceHold},
-		"a crowd of them":       {1000, 0, large, pacePatience},
+		"room":                   {1, true, 0, large, 0},
+		"a small frame":          {2, true, 0, pacedFrom - 1, 0},
+		"larger than the limit":  {1, true, 0, 100 * limit, 0},
+		"a busy node":            {4, true, 5 * time.Millisecond, large, 10 * time.Millisecond},
+		"a disk that stalls":     {2, true, 3 * paceReading, large, 3 * paceReading},
+		"a log that has stopped": {2, true, 0, large, paceServing},
+		"stalled clients":        {2, false, 0, large, paceReading},
+		"a crowd of them":        {1000, false, 0, large, pacePatience},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				p := newPacer(limit)
 				for range c.before {
 					go func() {
-						if done := p.admit(t.Context(), large); c.served > 0 {
-							time.AfterFunc(c.served, done)
+						place := p.admit(t.Context(), large)
+						if c.read {
+							place.read()
+						}
+						if c.served > 0 {
+							time.AfterFunc(c.served, place.leave)
 						}
 					}()
 					synctest.Wait()
@@ -69,6 +76,9 @@ func TestFramesGiveTheirPlaceBack(t *testing.T) {
 		f, err := c.ReadFrame()
 		if err != nil || !taken() {
 			t.Fatalf("a frame that is being served has no place: %v", err)
+		}
+		if time.Sleep(2 * paceReading); !taken() {
+			t.Error("a frame that has come whole loses its place like one of a slow client")
 		}
 		if f.Release(); taken() {
 			t.Error("a released frame keeps its place")
