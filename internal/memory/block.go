@@ -27,6 +27,7 @@ type Block struct {
 type piece struct {
 	bytes []byte
 	class int
+	put   uint64 // orders the pieces on the shelf
 }
 
 // New returns a block of size bytes, whatever they are, with one holder.
@@ -45,7 +46,7 @@ func (b *Block) Allocate(size int) []byte {
 		return make([]byte, size)
 	}
 	if b.piece = take(class); b.piece == nil {
-		b.piece = &piece{make([]byte, classSize(class)), class}
+		b.piece = &piece{bytes: make([]byte, classSize(class)), class: class}
 	}
 	return b.piece.bytes[:size:size]
 }

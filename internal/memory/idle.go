@@ -14,6 +14,8 @@ const (
 	largeFrom = 4 * 9
 	// largerBy is how many classes above the one that is asked for a large piece may come from, so that half of it is unused at most.
 	largerBy = 3
+	// spareBytes of idle large pieces may stay although none of them fits.
+	spareBytes = 8 << 20
 )
 
 var (
@@ -39,11 +41,14 @@ func put(p *piece) {
 }
 
 // shelf has the idle large pieces of all processors. As in a sync.Pool, a piece that lies there from one garbage collection to the next is let go.
+// Collections are rare while all comes from here. So a piece that has to be made also takes the place of the oldest idle ones.
 type shelf struct {
 	mu       sync.Mutex
 	idle     [classes][]*piece // the one that was put last comes last
 	stale    [classes]int      // how many of them have lain there since the last collection
-	watching bool              // collected will be called
+	bytes    int               // of all of them
+	puts     uint64
+	watching bool // collected will be called
 }
 
 func (s *shelf) take(class int) *piece {
@@ -54,15 +59,40 @@ func (s *shelf) take(class int) *piece {
 			p := s.idle[c][last]
 			s.idle[c][last] = nil
 			s.idle[c], s.stale[c] = s.idle[c][:last], min(s.stale[c], last)
+			s.bytes -= classSize(c)
 			return p
 		}
 	}
+	s.shrink(max(s.bytes-classSize(class), spareBytes))
 	return nil
+}
+
+// shrink lets go of the pieces that have been idle longest, until no more than so many bytes are left. It needs mu.
+func (s *shelf) shrink(bytes int) {
+	for s.bytes > bytes {
+		oldest := -1
+		for c, idle := range &s.idle {
+			if len(idle) > 0 && (oldest < 0 || idle[0].put < s.idle[oldest][0].put) {
+				oldest = c
+			}
+		}
+		s.drop(oldest, 1)
+	}
+}
+
+// drop lets go of the oldest pieces of a class. It needs mu.
+func (s *shelf) drop(class, count int) {
+	s.idle[class] = slices.Delete(s.idle[class], 0, count)
+	s.stale[class] = max(s.stale[class]-count, 0)
+	s.bytes -= count * classSize(class)
 }
 
 func (s *shelf) put(p *piece) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.puts++
+	p.put = s.puts
+	s.bytes += classSize(p.class)
 	s.idle[p.class] = append(s.idle[p.class], p)
 	s.watch()
 }
@@ -86,7 +116,7 @@ func (s *shelf) collected() {
 // age lets the stale pieces go, and says whether others are left, which are stale from now on. It needs mu.
 func (s *shelf) age() (left bool) {
 	for c := range s.idle {
-		s.idle[c] = slices.Delete(s.idle[c], 0, s.stale[c])
+		s.drop(c, s.stale[c])
 		s.stale[c] = len(s.idle[c])
 		left = left || s.stale[c] > 0
 	}

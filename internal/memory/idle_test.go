@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"cmp"
 	"runtime"
 	"testing"
 	"weak"
@@ -38,6 +39,32 @@ func TestShelfKeepsWhatWasUsedSinceTheLastCollection(t *testing.T) {
 	s.age()
 	if first, second := s.take(largeFrom), s.take(largeFrom); first != used || second != nil {
 		t.Errorf("took %p and %p, want %p alone", first, second, used)
+	}
+}
+
+// Requests grow through all classes, and no collection comes.
+func TestShelfDoesNotKeepEverySizeThatWasInUse(t *testing.T) {
+	const atOnce = 8
+	s := unwatched()
+	last := classOf(4 << 20)
+	for class := largeFrom; class <= last; class++ {
+		var used []*piece
+		for range atOnce {
+			used = append(used, cmp.Or(s.take(class), &piece{class: class}))
+		}
+		for _, p := range used {
+			s.put(p)
+		}
+	}
+	idle := 0
+	for class, pieces := range &s.idle {
+		idle += len(pieces) * classSize(class)
+	}
+	if most := atOnce*classSize(last) + spareBytes; idle > most || idle != s.bytes {
+		t.Errorf("%d bytes are idle, and %d counted; want %d at most", idle, s.bytes, most)
+	}
+	if len(s.idle[last]) != atOnce || len(s.idle[largeFrom]) != 0 {
+		t.Errorf("%d of the newest pieces are left and %d of the oldest, want all and none", len(s.idle[last]), len(s.idle[largeFrom]))
 	}
 }
 
