@@ -160,22 +160,3 @@ func decodeEntry(e *segment.Entry, place Place, into []Applied) (Entry, error) {
 	out.Commands, err = p.parse(into, place)
 	return out, err
 }
-
-// joinPayload returns a gather list as one slice, copied only where it has several parts.
-func joinPayload(parts [][]byte) []byte {
-	switch len(parts) {
-	case 0:
-		return nil
-	case 1:
-		return parts[0]
-	}
-	n := 0
-	for _, p := range parts {
-		n += len(p)
-	}
-	out := make([]byte, 0, n)
-	for _, p := range parts {
-		out = append(out, p...)
-	}
-	return out
-}

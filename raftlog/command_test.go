@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,7 +42,7 @@ func TestBundlesKeepOrderAndBounds(t *testing.T) {
 		bundles, rest = l.bundles(rest, 77)
 		round := 0
 		for _, b := range bundles {
-			whole := joinPayload(b.payload.gather())
+			whole := slices.Concat(b.payload.gather()...)
 			if b.payload.crc != crc32c.Sum(whole) {
 				t.Fatal("payload checksum is wrong")
 			}
@@ -111,7 +112,7 @@ func TestProposeRefuses(t *testing.T) {
 }
 
 func FuzzParseCommands(f *testing.F) {
-	f.Add(joinPayload(pack([]*Ticket{{command: Command{Kind: 1, Head: []byte("h"), Body: []byte("b")}}}, 10, 5).payload.gather()))
+	f.Add(slices.Concat(pack([]*Ticket{{command: Command{Kind: 1, Head: []byte("h"), Body: []byte("b")}}}, 10, 5).payload.gather()...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		commands, err := parseCommands(nil, b, Place{Length: uint32(len(b))})
 		if err != nil {

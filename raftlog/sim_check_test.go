@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
@@ -61,7 +62,7 @@ func (w *simWorld) compareDisks(a, b *simNode) {
 
 // describeStored leaves out the time of entries that carry none: each replica files them under one of its own.
 func describeStored(e *segment.Entry) string {
-	body := joinPayload(e.Payload)
+	body := slices.Concat(e.Payload...)
 	if e.Type != frameNormal || len(body) == 0 {
 		return fmt.Sprintf("index %d term %d type %d, %d bytes %x", e.Index, e.Term, e.Type, len(body), bytesDigest(body))
 	}

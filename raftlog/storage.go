@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -73,20 +74,23 @@ func (s *storage) entry(e *segment.Entry) *raftpb.Entry {
 	if e.Type == frameConfChange {
 		out.Type = raftpb.EntryConfChangeV2.Enum()
 	}
-	if p, ok := s.l.host.pending[entryKey{e.Index, e.Term}]; ok {
+	p, pending := s.l.host.pending[entryKey{e.Index, e.Term}]
+	switch {
+	case pending:
 		out.Data = p.data()
-		e.Memory.Release()
-	} else {
-		out.Data = joinPayload(e.Payload)
-		switch len(e.Payload) {
-		case 0:
-		case 1:
-			s.l.host.borrowed.give(out.Data, e.CRC, e.Memory)
-		default: // a copy
-			s.l.host.borrowed.give(out.Data, e.CRC, nil)
-			e.Memory.Release()
+	case len(e.Payload) == 1:
+		out.Data = e.Payload[0]
+		s.l.host.borrowed.give(out.Data, e.CRC, e.Memory)
+		return out
+	case len(e.Payload) > 1:
+		joined := new(memory.Block)
+		out.Data = joined.Allocate(e.Len())[:0]
+		for _, part := range e.Payload {
+			out.Data = append(out.Data, part...)
 		}
+		s.l.host.borrowed.give(out.Data, e.CRC, joined)
 	}
+	e.Memory.Release()
 	return out
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -100,11 +101,13 @@ func (t *table) spans(lo, hi uint64, budget int64, out []span) []span {
 	return out
 }
 
+// extent is how many bytes lie from the first of some frames to the end of the last.
+func extent(spans []span) int { return int(spans[len(spans)-1].end() - int64(spans[0].offset)) }
+
 // fetch reads the frames of entries from lo on with one read into buf, or a larger buffer that it returns, and calls fn
 // for each after verifying it.
 func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Entry, Place) error) ([]byte, error) {
-	start := int64(spans[0].offset)
-	n := int(spans[len(spans)-1].end() - start)
+	start, n := int64(spans[0].offset), extent(spans)
 	if cap(buf) < n {
 		buf = make([]byte, n)
 	}
@@ -211,7 +214,12 @@ func (l *Log) readMore(out []Entry, lo, hi uint64, budget int64) ([]Entry, int64
 	if len(out) > 0 && int64(spans[0].length) > budget {
 		return out, 0, nil
 	}
-	_, err = l.fetch(s, lo, spans, nil, func(e Entry, _ Place) error {
+	block := new(memory.Block) // a follower that lags has all of the log read so
+	buf := block.Allocate(extent(spans))
+	defer block.Release()
+	_, err = l.fetch(s, lo, spans, buf, func(e Entry, _ Place) error {
+		block.Hold()
+		e.Memory = block
 		out = append(out, e)
 		budget -= int64(e.Len())
 		return nil
