@@ -1,7 +1,7 @@
 package checkpoint
 
 // mostRuns is how many runs a checkpoint has at most. Whoever reads it has all of them open.
-const mostRuns = 8
+const mostRuns = 16
 
 // foldFrom returns the first of the runs that are to become one, or len(runs) if all stay.
 //

@@ -89,53 +89,6 @@ func (w *runWriter) finish() (runInfo, error) {
 
 func (w *runWriter) abandon(err error) error { return errors.Join(err, w.f.Close()) }
 
-// delta holds the records of a checkpoint until they are sorted. They lie in a few large chunks: there may be a hundred thousand of them.
-type delta struct {
-	records []record
-	chunk   []byte // the newest
-}
-
-// record has a nil value where it was deleted.
-type record struct{ key, value []byte }
-
-func (d *delta) add(key, value []byte) error {
-	r := record{key: d.keep(key)}
-	if value != nil {
-		r.value = d.keep(value)
-	}
-	d.records = append(d.records, r)
-	return nil
-}
-
-// keep returns a copy, which is never nil.
-func (d *delta) keep(b []byte) []byte {
-	if d.chunk == nil || len(b) > cap(d.chunk)-len(d.chunk) {
-		d.chunk = make([]byte, 0, max(len(b), runBuffer))
-	}
-	at := len(d.chunk)
-	d.chunk = append(d.chunk, b...)
-	return d.chunk[at:]
-}
-
-// writeDelta sorts what records emits and writes it as a run. An empty delta leaves no file.
-func (s *Store) writeDelta(index uint64, records func(Emit) error) (runInfo, error) {
-	var d delta
-	if err := records(d.add); err != nil || len(d.records) == 0 {
-		return runInfo{}, err
-	}
-	slices.SortFunc(d.records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
-	w, err := s.newRun(index)
-	if err != nil {
-		return runInfo{}, err
-	}
-	for _, r := range d.records {
-		if err := w.add(r.key, r.value); err != nil {
-			return runInfo{}, w.abandon(err)
-		}
-	}
-	return w.finish()
-}
-
 // Records yields every live record in key order. Damage in a run is an error that wraps ErrDamaged, and may come only
 // after the last record: see Verify.
 func (p *Snapshot) Records(yield func(key, value []byte) error) error {
@@ -171,29 +124,39 @@ func (s *Store) merge(runs []runInfo, yield Emit) error {
 		}
 	}
 	for {
-		var least *cursor
-		for _, c := range cursors {
-			if !c.done && (least == nil || bytes.Compare(c.key, least.key) <= 0) {
-				least = c // at equal keys the later run
-			}
-		}
+		least, second := leastTwo(cursors)
 		if least == nil {
 			return nil
 		}
-		if err := yield(least.key, least.value); err != nil {
-			return err
+		if second != nil && bytes.Equal(least.key, second.key) {
+			if err := second.next(); err != nil {
+				return err
+			}
+			continue
 		}
-		for _, c := range cursors {
-			if c != least && !c.done && bytes.Equal(c.key, least.key) {
-				if err := c.next(); err != nil {
-					return err
-				}
+		for more := true; more; more = !least.done && (second == nil || bytes.Compare(least.key, second.key) < 0) {
+			if err := yield(least.key, least.value); err != nil {
+				return err
+			}
+			if err := least.next(); err != nil {
+				return err
 			}
 		}
-		if err := least.next(); err != nil {
-			return err
+	}
+}
+
+// leastTwo returns the cursors with the least keys, or nil. At equal keys the later run comes first.
+func leastTwo(cursors []*cursor) (least, second *cursor) {
+	for _, c := range cursors {
+		switch {
+		case c.done:
+		case least == nil || bytes.Compare(c.key, least.key) <= 0:
+			least, second = c, least
+		case second == nil || bytes.Compare(c.key, second.key) <= 0:
+			second = c
 		}
 	}
+	return least, second
 }
 
 // cursor reads a run from start to end and checks it.
@@ -203,8 +166,8 @@ type cursor struct {
 	r          *bufio.Reader
 	sum        hash.Hash32
 	left       uint64
-	key, value []byte // in memory, until the next record is read
-	memory     []byte
+	key, value []byte // until the next record is read
+	memory     []byte // for a record that the reader does not have in one piece
 	done       bool
 }
 
@@ -239,24 +202,36 @@ func (c *cursor) next() error {
 		return nil
 	}
 	c.left--
-	keyLen, err1 := binary.ReadUvarint(c.r)
-	valueLen, err2 := binary.ReadUvarint(c.r)
-	if err := errors.Join(err1, err2); err != nil || keyLen > maxKeyBytes || valueLen > maxValue+1 {
+	head, err := c.r.Peek(2 * binary.MaxVarintLen64) // less at the end of the run
+	keyLen, n := binary.Uvarint(head)
+	valueLen, m := binary.Uvarint(head[max(n, 0):])
+	if n <= 0 || m <= 0 || keyLen > maxKeyBytes || valueLen > maxValue+1 || err != nil && err != io.EOF {
 		return c.damaged("has a bad record header")
 	}
 	if int64(valueLen) > c.info.bytes {
 		return c.damaged("claims a value longer than itself")
 	}
-	size := int(keyLen + max(valueLen, 1) - 1)
-	c.memory = slices.Grow(c.memory[:0], size+1)[:size] // never nil, which an empty value must not be
-	if _, err := io.ReadFull(c.r, c.memory); err != nil {
+	whole, err := c.read(n + m + int(keyLen+max(valueLen, 1)-1))
+	if err != nil {
 		return c.damaged("ends in a record")
 	}
-	c.key, c.value = c.memory[:keyLen], nil
+	c.key, c.value = whole[n+m:][:keyLen], nil
 	if valueLen > 0 {
-		c.value = c.memory[keyLen:]
+		c.value = whole[n+m:][keyLen:]
 	}
 	return nil
+}
+
+// read returns the next bytes, which are there until the reader is used again.
+func (c *cursor) read(size int) ([]byte, error) {
+	if size > c.r.Buffered() {
+		c.memory = slices.Grow(c.memory[:0], size)[:size]
+		_, err := io.ReadFull(c.r, c.memory)
+		return c.memory, err
+	}
+	b, _ := c.r.Peek(size)
+	_, err := c.r.Discard(size)
+	return b, err
 }
 
 // Verify reads the whole checkpoint and reports damage, so that Records can then be trusted.
