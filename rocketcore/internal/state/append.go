@@ -177,7 +177,7 @@ func (a *Append) apply(s *applying) any {
 		return err
 	}
 	b := &s.batches[0]
-	q := s.Queues.rowInTurn(a.Queue)
+	q := s.Queues.row(a.Queue)
 	if q == nil {
 		return ErrUnknownQueue
 	}

@@ -5,7 +5,6 @@ import (
 	"container/heap"
 	"encoding/binary"
 	"iter"
-	"maps"
 	"slices"
 
 	"github.com/duolog/duolog/rocketcore/message"
@@ -129,7 +128,7 @@ func (t *Leases) restored() {
 	for _, q := range t.queues.all() {
 		queues[q.ID] = q
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(t.places), func(a, b LeaseKey) int {
+	for _, k := range slices.SortedFunc(t.keys(), func(a, b LeaseKey) int {
 		return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Offset, b.Offset))
 	}) {
 		if q := queues[k.Queue]; q != nil {

@@ -160,7 +160,7 @@ func (t *PreparedMessages) describeMeta() Description {
 // restored counts groups and puts the decisions into their order.
 func (t *PreparedMessages) restored() {
 	var decisions []*row[message.Position, preparedRow]
-	for _, place := range t.places {
+	for place := range t.places.all() {
 		if r := t.at(place); r.value.waits == nil {
 			decisions = append(decisions, r)
 		} else {

@@ -68,6 +68,9 @@ func newProducers(limit int) Producers {
 			return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, k.Queue), uint64(k.ID))
 		},
 		value: encodeProducer, parse: decodeProducer, describe: describeProducer,
+		split: func(k ProducerKey) (ProducerKey, int) {
+			return ProducerKey{k.Queue / pageKeys, k.ID}, int(k.Queue % pageKeys)
+		},
 	})}
 }
 
@@ -121,7 +124,7 @@ func describeProducer(k ProducerKey, p *Producer) Description {
 // restored puts the producers into their orders.
 func (t *Producers) restored() {
 	var silent, open []*producerRow
-	for _, place := range t.places {
+	for place := range t.places.all() {
 		if r := t.at(place); r.value.Begun >= 0 {
 			open = append(open, r)
 		} else {
@@ -177,7 +180,7 @@ func (b sentBatch) last() int32 { return int32((int64(b.first) + int64(b.count) 
 // offer decides about a batch that would be stored at offset base, at a log time and position. Positions rise from call to call. It
 // returns the batch's first place if it was stored before, or why it can't be. Only a batch that may be stored changes the table.
 func (t *Producers) offer(k ProducerKey, b sentBatch, base, time int64, at uint64) (*knownBatch, error) {
-	r := t.rowInTurn(k)
+	r := t.row(k)
 	if r == nil {
 		return nil, t.welcome(k, b, base, time, at)
 	}

@@ -9,11 +9,10 @@ import "iter"
 // while it is being written has its old form kept. So touch comes before every change of a row's value.
 type table[K comparable, V any] struct {
 	form   form[K, V]
-	places map[K]uint32
+	places places[K]
 	slabs  [][]row[K, V]
 	free   []uint32
 	used   uint32
-	guess  uint32 // the place behind the row that rowInTurn found last
 
 	changed changedRows[K] // since the last checkpoint was begun
 	writing *writing[K]    // the checkpoint that was begun and not released
@@ -35,43 +34,27 @@ type form[K comparable, V any] struct {
 	value    func(v *V) []byte // never nil
 	parse    func(key, value []byte) (K, V, error)
 	describe func(k K, v *V) Description
+	split    func(k K) (page K, slot int) // see places; may be nil
 }
 
 const slabRows = 256
 
 func newTable[K comparable, V any](f form[K, V]) table[K, V] {
-	return table[K, V]{form: f, places: map[K]uint32{}}
+	return table[K, V]{form: f, places: places[K]{split: f.split, of: map[K]uint32{}}}
 }
 
 // Len is the number of rows.
-func (t *table[K, V]) Len() int { return len(t.places) }
+func (t *table[K, V]) Len() int { return t.places.count }
 
 func (t *table[K, V]) at(place uint32) *row[K, V] { return &t.slabs[place/slabRows][place%slabRows] }
 
 // row returns a row, nil if there is none. The pointer is valid until the row is removed.
 func (t *table[K, V]) row(k K) *row[K, V] {
-	place, ok := t.places[k]
+	place, ok := t.places.get(k)
 	if !ok {
 		return nil
 	}
 	return t.at(place)
-}
-
-// rowInTurn is row for Apply alone, where rows are often asked for in the order in which they came: a request has a batch for one partition after
-// another. The next row is then in the processor's caches, and its key in a large map is not.
-func (t *table[K, V]) rowInTurn(k K) *row[K, V] {
-	var none K // a free place has this key
-	if t.guess < t.used && k != none {
-		if r := t.at(t.guess); r.key == k {
-			t.guess++
-			return r
-		}
-	}
-	r := t.row(k)
-	if r != nil {
-		t.guess = r.place + 1
-	}
-	return r
 }
 
 // get returns a value to look at, nil if there is none.
@@ -107,7 +90,7 @@ func (t *table[K, V]) insert(k K, v V) *row[K, V] {
 	} else if t.used++; int(place) == len(t.slabs)*slabRows {
 		t.slabs = append(t.slabs, make([]row[K, V], slabRows))
 	}
-	t.places[k] = place
+	t.places.add(k, place)
 	r := t.at(place)
 	*r = row[K, V]{key: k, value: v, place: place}
 	return r
@@ -121,7 +104,7 @@ func (t *table[K, V]) remove(k K) bool {
 	}
 	t.touch(r)
 	t.changed.remove(k, r.place)
-	delete(t.places, k)
+	t.places.remove(k)
 	t.free = append(t.free, r.place)
 	*r = row[K, V]{}
 	return true
@@ -141,11 +124,18 @@ func (t *table[K, V]) touch(r *row[K, V]) {
 // all yields the rows in no order.
 func (t *table[K, V]) all() iter.Seq2[K, *V] {
 	return func(yield func(K, *V) bool) {
-		for k, place := range t.places {
-			if !yield(k, &t.at(place).value) {
+		for place := range t.places.all() {
+			if r := t.at(place); !yield(r.key, &r.value) {
 				return
 			}
 		}
+	}
+}
+
+// keys yields the keys in no order.
+func (t *table[K, V]) keys() iter.Seq[K] {
+	return func(yield func(K) bool) {
+		t.all()(func(k K, _ *V) bool { return yield(k) })
 	}
 }
 
@@ -154,7 +144,7 @@ func (t *table[K, V]) all() iter.Seq2[K, *V] {
 func (t *table[K, V]) Some(from, count uint32, yield func(K, *V)) (next uint32, more bool) {
 	for ; count > 0 && from < t.used; from, count = from+1, count-1 {
 		r := t.at(from)
-		if place, taken := t.places[r.key]; taken && place == from {
+		if place, taken := t.places.get(r.key); taken && place == from {
 			yield(r.key, &r.value)
 		}
 	}

@@ -147,7 +147,7 @@ func (s *State) touchAll() {
 }
 
 func touchAll[K comparable, V any](t *table[K, V]) {
-	for _, place := range t.places {
+	for place := range t.places.all() {
 		t.touch(t.at(place))
 	}
 }
@@ -157,20 +157,5 @@ func BenchmarkTouchAgain(b *testing.B) {
 	r := table.add(1, "")
 	for b.Loop() {
 		table.touch(r)
-	}
-}
-
-// TestRowsInTurnAreTheRows asks mostly for one key after another, while rows come and go. Free places have the key 0.
-func TestRowsInTurnAreTheRows(t *testing.T) {
-	const keys = 8
-	r, table, k := rand.New(rand.NewPCG(1, 0)), testTable(), 0
-	for range 10_000 {
-		if other := r.IntN(keys); r.IntN(4) == 0 && !table.remove(other) {
-			table.add(other, "")
-		}
-		k = (k + 1 + r.IntN(5)/4) % keys
-		if got, want := table.rowInTurn(k), table.row(k); got != want {
-			t.Fatalf("key %d has the row %+v, want %+v", k, got, want)
-		}
 	}
 }

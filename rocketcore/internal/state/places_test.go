@@ -1,0 +1,42 @@
+package state
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// Keys come in one half of the turns and go in the other, so that pages fill, empty and are used again.
+func TestPlacesAreAMap(t *testing.T) {
+	const keys = 5 * pageKeys
+	for name, split := range map[string]func(int) (int, int){
+		"without pages": nil,
+		"with pages":    func(k int) (int, int) { return k / pageKeys, k % pageKeys },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, p, want := rand.New(rand.NewPCG(1, 0)), places[int]{split: split, of: map[int]uint32{}}, map[int]uint32{}
+			for turn := range uint32(10_000) {
+				k, filling := r.IntN(keys), turn/500%2 == 0
+				place, there := want[k]
+				if got, ok := p.get(k); got != place || ok != there {
+					t.Fatalf("turn %d: key %d has place %d, %v; want %d, %v", turn, k, got, ok, place, there)
+				}
+				switch {
+				case filling && !there:
+					p.add(k, turn)
+					want[k] = turn
+				case !filling && there:
+					p.remove(k)
+					delete(want, k)
+				}
+				if got := slices.Sorted(p.all()); p.count != len(want) || !slices.Equal(got, slices.Sorted(maps.Values(want))) {
+					t.Fatalf("turn %d: %d keys have the places %v, want %v", turn, p.count, got, want)
+				}
+			}
+			if len(p.pages) > keys/pageKeys {
+				t.Errorf("%d pages were made for %d keys", len(p.pages), keys)
+			}
+		})
+	}
+}
