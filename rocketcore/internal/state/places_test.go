@@ -15,7 +15,7 @@ func TestPlacesAreAMap(t *testing.T) {
 		"with pages":    func(k int) (int, int) { return k / pageKeys, k % pageKeys },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, p, want := rand.New(rand.NewPCG(1, 0)), places[int]{split: split, of: map[int]uint32{}}, map[int]uint32{}
+			r, p, want := rand.New(rand.NewPCG(1, 0)), places[int]{split: split, of: map[int]placeOrPage{}}, map[int]uint32{}
 			for turn := range uint32(10_000) {
 				k, filling := r.IntN(keys), turn/500%2 == 0
 				place, there := want[k]
@@ -24,8 +24,8 @@ func TestPlacesAreAMap(t *testing.T) {
 				}
 				switch {
 				case filling && !there:
-					p.add(k, turn)
-					want[k] = turn
+					want[k] = alonePlaces - 5000 + turn // the later half is too large to be alone
+					p.add(k, want[k])
 				case !filling && there:
 					p.remove(k)
 					delete(want, k)
@@ -34,7 +34,7 @@ func TestPlacesAreAMap(t *testing.T) {
 					t.Fatalf("turn %d: %d keys have the places %v, want %v", turn, p.count, got, want)
 				}
 			}
-			if len(p.pages) > keys/pageKeys {
+			if split != nil && len(p.pages) > keys/pageKeys {
 				t.Errorf("%d pages were made for %d keys", len(p.pages), keys)
 			}
 		})

@@ -40,7 +40,7 @@ type form[K comparable, V any] struct {
 const slabRows = 256
 
 func newTable[K comparable, V any](f form[K, V]) table[K, V] {
-	return table[K, V]{form: f, places: places[K]{split: f.split, of: map[K]uint32{}}}
+	return table[K, V]{form: f, places: places[K]{split: f.split, of: map[K]placeOrPage{}}}
 }
 
 // Len is the number of rows.
