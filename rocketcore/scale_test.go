@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// manyQueues opens n queues of up to 65,536 topics, so that most are alone in their topic, which costs most.
+// manyQueues opens n queues of up to 65,536 topics. No two of a topic have numbers in a row, which is the case that takes most memory.
 func (s *Store) manyQueues(log *memLog, n int) []message.Queue {
 	queues := make([]message.Queue, n)
 	for i := range queues {

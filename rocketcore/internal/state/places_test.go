@@ -10,12 +10,20 @@ import (
 // Keys come in one half of the turns and go in the other, so that pages fill, empty and are used again.
 func TestPlacesAreAMap(t *testing.T) {
 	const keys = 5 * pageKeys
-	for name, split := range map[string]func(int) (int, int){
-		"without pages": nil,
-		"with pages":    func(k int) (int, int) { return k / pageKeys, k % pageKeys },
+	const late = alonePlaces - 5000 // half of the places from here on are too large to be alone
+	inRow := func(k int) (int, int) { return k / pageKeys, k % pageKeys }
+	for name, c := range map[string]struct {
+		split     func(int) (int, int)
+		first     uint32 // place
+		mostPages int
+	}{
+		"without pages":              {nil, 0, 0},
+		"with pages":                 {inRow, 0, keys / pageKeys},
+		"without pages, late places": {nil, late, keys},
+		"with pages, late places":    {inRow, late, keys / pageKeys},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, p, want := rand.New(rand.NewPCG(1, 0)), places[int]{split: split, of: map[int]placeOrPage{}}, map[int]uint32{}
+			r, p, want := rand.New(rand.NewPCG(1, 0)), places[int]{split: c.split, of: map[int]placeOrPage{}}, map[int]uint32{}
 			for turn := range uint32(10_000) {
 				k, filling := r.IntN(keys), turn/500%2 == 0
 				place, there := want[k]
@@ -24,7 +32,7 @@ func TestPlacesAreAMap(t *testing.T) {
 				}
 				switch {
 				case filling && !there:
-					want[k] = alonePlaces - 5000 + turn // the later half is too large to be alone
+					want[k] = c.first + turn
 					p.add(k, want[k])
 				case !filling && there:
 					p.remove(k)
@@ -34,7 +42,7 @@ func TestPlacesAreAMap(t *testing.T) {
 					t.Fatalf("turn %d: %d keys have the places %v, want %v", turn, p.count, got, want)
 				}
 			}
-			if split != nil && len(p.pages) > keys/pageKeys {
+			if len(p.pages) > c.mostPages {
 				t.Errorf("%d pages were made for %d keys", len(p.pages), keys)
 			}
 		})
