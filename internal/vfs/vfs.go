@@ -71,6 +71,9 @@ type File interface {
 	Preallocate(size int64) error
 	// Size returns the length in bytes.
 	Size() (int64, error)
+	// DataRanges returns, in ascending order, the parts of [from, to) that may hold data. The rest is holes and
+	// preallocated blocks that were never written, and reads as zeros. It may evict [from, to) from the page cache.
+	DataRanges(from, to int64) ([]Range, error)
 }
 
 // ReadAheader is a File of a system that reads more than it is asked for, and can be told not to.

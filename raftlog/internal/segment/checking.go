@@ -47,3 +47,14 @@ func (w watched) ReadAt(p []byte, off int64) (int, error) {
 	w.checking.done.Add(int64(n))
 	return n, err
 }
+
+// DataRanges takes the holes, which are not read, off the total.
+func (w watched) DataRanges(from, to int64) ([]vfs.Range, error) {
+	ranges, err := w.File.DataRanges(from, to)
+	holes := to - from
+	for _, r := range ranges {
+		holes -= r.To - r.From
+	}
+	w.checking.all.Add(-holes)
+	return ranges, err
+}

@@ -107,16 +107,24 @@ type behind struct {
 var zeroBlock [64 << 10]byte
 
 // look probes [from, size) on 8-byte steps for intact frame headers of this segment. It starts at the bad frame itself,
-// which may have an intact header.
+// which may have an intact header. Blocks that were never written hold no frame and are not read.
 func (s *scanner) look(from int64) (behind, error) {
 	found := behind{end: from}
-	for off := from; off+frameBytes <= s.size; {
-		block, err := s.bytes(off, int(min(scanWindowBytes, s.size-off)))
-		if err != nil || block == nil {
-			return found, err
+	ranges, err := s.file.DataRanges(from, s.size)
+	if err != nil {
+		return found, err
+	}
+	for _, r := range ranges {
+		// A header that starts or ends with zeros may overlap a hole.
+		off, end := max(from, (r.From-frameBytes)&^(frameAlign-1)), min(s.size, r.To+frameBytes)
+		for off+frameBytes <= end {
+			block, err := s.bytes(off, int(min(scanWindowBytes, end-off)))
+			if err != nil || block == nil {
+				return found, err
+			}
+			s.probe(block, off, from, &found)
+			off += int64(len(block))&^(frameAlign-1) - frameBytes + frameAlign
 		}
-		s.probe(block, off, from, &found)
-		off += int64(len(block))&^(frameAlign-1) - frameBytes + frameAlign
 	}
 	return found, nil
 }
