@@ -239,6 +239,7 @@ func (l *Log) openKept(generation int, seg *segment.Log, ckpt *checkpoint.Store)
 		var err error
 		*dir.to, err = sealed.Open(sealed.Config{
 			FS: l.cfg.FS, Dir: path.Join(l.generationDir(generation), dir.name), UID: [16]byte(l.cfg.UID), Reach: dir.reach, Sync: seg.Sync,
+			Suspect: l.ReportCorruption,
 		})
 		if err != nil {
 			return nil, err

@@ -20,8 +20,9 @@ import (
 // begin with a snapshot, which tells it the membership.
 const genesis = 1
 
-// Log is one replica of a replicated log. Four goroutines work for it: the host owns the raft library, the writer the
-// segments' tail, the applier the machine; a fourth writes checkpoints. All methods may be called from any goroutine.
+// Log is one replica of a replicated log. Five goroutines work for it: the host owns the raft library, the writer the
+// segments' tail, the applier the machine; a fourth writes checkpoints and a fifth repairs corruption. All methods may
+// be called from any goroutine.
 type Log struct {
 	cfg    Config
 	opt    Options
@@ -37,6 +38,7 @@ type Log struct {
 	counters counters
 	times    times
 	snaps    snapshots
+	suspects suspects
 	faults   injectedFaults
 
 	view    atomic.Pointer[view] // what Status and the read path look at
@@ -117,6 +119,7 @@ func prepare(cfg Config) (*Log, error) {
 	l.noReadAhead.Store(l.opt.NoReadAhead)
 	l.noDirect.Store(l.opt.NoDirect)
 	l.pullRate.Store(l.opt.SnapshotBytesPerSecond)
+	l.suspects.wake = notify.NewSignal()
 	l.inbox = newInbox(l.opt.OverlapBytes)
 	l.times = newTimes(cfg.Metrics)
 	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes that were written past the page cache.")
@@ -162,7 +165,7 @@ type restored struct{ *checkpoint.Snapshot }
 func (r restored) Index() Index { return Index(r.Snapshot.Index) }
 
 func (l *Log) start() {
-	for _, task := range []func(){l.host.run, l.writer.run, l.applier.run} {
+	for _, task := range []func(){l.host.run, l.writer.run, l.applier.run, l.watchCorruption} {
 		l.tasks.Add(1)
 		go func() {
 			defer l.tasks.Done()

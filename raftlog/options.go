@@ -77,6 +77,9 @@ type Options struct {
 	// NoDirect writes everything through the page cache. Else a log that grows fast is written past it, while no reader lags.
 	NoDirect bool
 
+	// Integrity records corrupt files; the logs of a node share it. Default: one for this log alone.
+	Integrity *Integrity
+
 	// Now is the wall clock. Default time.Now.
 	Now func() time.Time
 	// BootID tells two boots of the machine apart. Empty: the system's own, where the log lies on a real disk and the
@@ -111,6 +114,9 @@ func (o Options) WithDefaults() Options {
 	o.InflightMessages = cmp.Or(o.InflightMessages, 2)
 	o.MessageBytes = cmp.Or(o.MessageBytes, 2<<20)
 	o.SnapshotBytesPerSecond = cmp.Or(o.SnapshotBytesPerSecond, 64<<20)
+	if o.Integrity == nil {
+		o.Integrity = &Integrity{}
+	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}

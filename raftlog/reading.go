@@ -47,9 +47,13 @@ func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 	f := l.files.Load()
 	err := f.seg.ReadAt(p, off, buf)
 	if errors.Is(err, segment.ErrCompacted) {
-		return orCompacted(f.packs.ReadAt(p.Segment, int64(p.Offset)+int64(off), buf), err)
+		inPack := f.packs.ReadAt(p.Segment, int64(p.Offset)+int64(off), buf)
+		return orCompacted(l.reportPack(f.packs, p.Segment, inPack), err)
 	}
-	return err
+	if err != nil { // also a missing file, or an unreadable sector
+		return l.ReportCorruption(l.SegmentFile(p.Segment), err)
+	}
+	return nil
 }
 
 // Locate says where entry i's commands lie, the first one's header at the place's first byte.
@@ -69,7 +73,7 @@ func (l *Log) ReadEntry(i Index) (Entry, error) {
 		return l.readPacked(f.packs, i, err)
 	}
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, l.reportSegment(err)
 	}
 	place, err := f.seg.Locate(uint64(i))
 	if err != nil {
@@ -84,7 +88,7 @@ func (l *Log) readPacked(from *packs.Set, i Index, gone error) (Entry, error) {
 	if !ok {
 		return found, gone
 	}
-	err := scanPack(from, p.Sequence, i, i, func(e *Entry) error { found = *e; return nil })
+	err := l.scanPack(from, p.Sequence, i, i, func(e *Entry) error { found = *e; return nil })
 	if err == nil && found.Index == 0 {
 		err = gone
 	}
@@ -102,7 +106,7 @@ func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 	f := l.files.Load()
 	for next <= to {
 		if p, ok := f.packs.Holding(uint64(next)); ok && p.Last < f.seg.First() {
-			if err := scanPack(f.packs, p.Sequence, next, min(to, Index(p.Last)), fn); err != nil {
+			if err := l.scanPack(f.packs, p.Sequence, next, min(to, Index(p.Last)), fn); err != nil {
 				return err
 			}
 			next = Index(p.Last) + 1
@@ -116,7 +120,7 @@ func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 		if p, ok := f.packs.Holding(uint64(next)); ok && errors.Is(err, segment.ErrCompacted) && p.Last < f.seg.First() {
 			continue // it went meanwhile
 		}
-		return err
+		return l.reportSegment(err)
 	}
 	return nil
 }
@@ -161,9 +165,9 @@ func releaseAll(entries []segment.Entry) {
 }
 
 // scanPack reads entries of a pack.
-func scanPack(from *packs.Set, sequence uint64, first, last Index, fn func(*Entry) error) error {
+func (l *Log) scanPack(from *packs.Set, sequence uint64, first, last Index, fn func(*Entry) error) error {
 	return entriesOf(func(visit func(*packs.Command) error) error {
-		return from.Scan(sequence, uint64(first), uint64(last), visit)
+		return l.reportPack(from, sequence, from.Scan(sequence, uint64(first), uint64(last), visit))
 	}, fn)
 }
 

@@ -297,6 +297,9 @@ func (s *Store) eachBatch(from, to uint64, visit func(*keyindex.Batch) error) er
 				continue
 			case b.Delivers != nil:
 				batch, err := s.hiddenBatch(b.Delivers)
+				if _, corrupt := errors.AsType[*CorruptError](err); corrupt {
+					return err // its keys are gathered after the repair
+				}
 				if errors.Is(err, ErrCorrupt) || index.IsGone(err) {
 					continue // one whose bytes are gone has been trimmed since
 				}
@@ -328,7 +331,7 @@ func (s *Store) hiddenBatch(t *state.HiddenBatch) (message.Batch, error) {
 	}
 	cmd, err := state.ReadAppend(buf)
 	if err != nil || state.Damage(cmd.Batch, p.Count) != "" {
-		return nil, ErrCorrupt
+		return nil, s.corrupt(&p, "the batch does not match its checksum")
 	}
 	return cmd.Batch, nil
 }

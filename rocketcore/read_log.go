@@ -243,7 +243,12 @@ func orCorrupt(err error) error {
 	return err
 }
 
+// corrupt reports a batch that failed its checksum to the log, which does not verify what ReadAt returns.
 func (s *Store) corrupt(p *place, reason string) error {
 	s.counters.corrupt.Inc()
-	return &CorruptError{File: s.reader.SegmentFile(p.sequence), Position: int64(p.Offset), Reason: reason}
+	err := &CorruptError{File: s.reader.SegmentFile(p.sequence), Position: int64(p.Offset), Reason: reason}
+	if s.log == nil {
+		return err
+	}
+	return s.log.ReportCorruption(err.File, err)
 }

@@ -15,7 +15,7 @@ import (
 // ErrClosed says that the directory is in use no more: another one took its place, or the log ended.
 var ErrClosed = errors.New("the log's files are closed")
 
-// Config says which directory to open. Reach and Sync may be nil.
+// Config says which directory to open. Reach, Sync and Suspect may be nil.
 type Config struct {
 	FS  vfs.FS
 	Dir string // made by the first Create
@@ -25,6 +25,8 @@ type Config struct {
 	Reach func(entry uint64) error
 	// Sync makes the log durable. What says that a file is needed no more must not be lost after the file.
 	Sync func() error
+	// Suspect is told of every file that cannot be read or fails a checksum. The reader gets the error that it returns.
+	Suspect func(file string, cause error) error
 }
 
 // Dir is a directory of sealed files. Its methods may be called from any goroutine.

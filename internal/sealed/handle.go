@@ -28,7 +28,7 @@ func (c *Content) open(in vfs.File) (*Handle, error) {
 	h := &Handle{Content: c, Seed: seed(c.uid, c.Number), in: in}
 	b := make([]byte, c.Pages()*int64(c.RowBytes)+4)
 	if err := readFull(in, c.path, b, c.summary()); err != nil {
-		return nil, err
+		return nil, c.report(err)
 	}
 	h.Summary = b[:len(b)-4]
 	if le.Uint32(b[len(b)-4:]) != crc32c.Update(h.Seed, h.Summary) {
@@ -38,7 +38,7 @@ func (c *Content) open(in vfs.File) (*Handle, error) {
 }
 
 // Read fills b with what lies at a place. A file that ends before is damaged.
-func (h *Handle) Read(b []byte, at int64) error { return readFull(h.in, h.path, b, at) }
+func (h *Handle) Read(b []byte, at int64) error { return h.report(readFull(h.in, h.path, b, at)) }
 
 // streams are places at which readers of a file are expected to go on, with what was read for them already.
 type streams struct {
@@ -168,7 +168,7 @@ func (s *Handles) Acquire(c *Content) (*Handle, error) {
 	}
 	in, err := s.dir.cfg.FS.Open(c.path)
 	if err != nil {
-		return nil, err
+		return nil, c.report(err)
 	}
 	if h, err = c.open(in); err != nil {
 		_ = in.Close() // the first error counts

@@ -35,8 +35,9 @@ type Content struct {
 	RowBytes int
 	Note     []byte
 
-	path string
-	uid  [16]byte
+	path    string
+	uid     [16]byte
+	suspect func(file string, cause error) error // Config.Suspect
 }
 
 func damaged(file, format string, args ...any) error {
@@ -44,7 +45,17 @@ func damaged(file, format string, args ...any) error {
 }
 
 // Damaged is an error that says what is wrong in a file's body.
-func (c *Content) Damaged(format string, args ...any) error { return damaged(c.path, format, args...) }
+func (c *Content) Damaged(format string, args ...any) error {
+	return c.report(damaged(c.path, format, args...))
+}
+
+// report passes on the result of a read, and tells Config.Suspect of a failure.
+func (c *Content) report(err error) error {
+	if err == nil || c.suspect == nil {
+		return err
+	}
+	return c.suspect(c.path, err)
+}
 
 // PerPage is how many rows a page has.
 func (c *Content) PerPage() int64 { return int64((pageBytes - 4) / c.RowBytes) }
@@ -100,7 +111,7 @@ func (w *Writer) SealTable(rowBytes int, rows []byte, fold func(summary, row []b
 	c.Bytes = w.Bytes()
 	var err error
 	c.Name, err = w.seal(entry)
-	c.path = w.dir.Path(c.Name)
+	c.path, c.suspect = w.dir.Path(c.Name), w.dir.cfg.Suspect
 	return c, err
 }
 
@@ -128,7 +139,11 @@ func ReadContent(fs vfs.FS, file string, uid [16]byte, magic string) (*Content, 
 
 // Content reads the end of a file.
 func (d *Dir) Content(name, magic string) (*Content, error) {
-	return ReadContent(d.cfg.FS, d.Path(name), d.cfg.UID, magic)
+	c, err := ReadContent(d.cfg.FS, d.Path(name), d.cfg.UID, magic)
+	if err == nil {
+		c.suspect = d.cfg.Suspect
+	}
+	return c, err
 }
 
 func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content, error) {
@@ -149,9 +164,6 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 		uid: [16]byte(tail[24:40]), RowBytes: int(le.Uint32(tail[40:])),
 	}
 	note := int64(le.Uint32(tail[44:]))
-	if v := le.Uint32(tail[48:]); v != tableVersion {
-		return nil, fmt.Errorf("%s: format version %d is not known", file, v)
-	}
 	if c.uid != uid {
 		return nil, damaged(file, "it belongs to another log")
 	}
@@ -167,6 +179,9 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 	b = b[int64(len(b))-note-tailBytes:]
 	if crc32c.Update(seed(uid, c.Number), b[:len(b)-12]) != le.Uint32(b[len(b)-12:]) {
 		return nil, damaged(file, "its tail does not match its checksum")
+	}
+	if v := le.Uint32(tail[48:]); v != tableVersion { // after the checksum: a flipped bit is no newer format
+		return nil, fmt.Errorf("%s: format version %d is not known", file, v)
 	}
 	c.Note = b[:note:note]
 	return c, nil

@@ -119,7 +119,7 @@ func (x *Index) missing(g *raftlog.SegmentInfo, goal uint64) *table {
 		x.tables[g.Sequence] = t
 	}
 	switch {
-	case t.broken != nil:
+	case t.broken != nil && time.Now().Before(t.retryAt):
 		return nil
 	case t.until < goal && !t.full:
 		return t
@@ -189,6 +189,8 @@ func (x *Index) gatherPart(t *table, goal uint64) error {
 	})
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	broken := t.broken
+	t.broken = nil
 	switch {
 	case errors.Is(err, errPart):
 		t.until = until
@@ -198,8 +200,10 @@ func (x *Index) gatherPart(t *table, goal uint64) error {
 		x.cfg.Logger.Warn("there is no room for more keys of a segment that is not closed; who asks for them waits longer",
 			"rows", t.Len(), "bytes", x.cfg.TableBytes, "err", t.Err())
 	case errors.Is(err, raftlog.ErrCorrupt):
-		t.broken = err
-		x.cfg.Logger.Error("keys behind damage in the log can't be found", "err", err)
+		t.broken, t.retryAt = err, time.Now().Add(firstRetry)
+		if broken == nil {
+			x.cfg.Logger.Error("keys behind damage in the log can't be found", "err", err)
+		}
 	case err != nil:
 		return err
 	default:

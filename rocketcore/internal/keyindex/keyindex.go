@@ -88,8 +88,10 @@ type table struct {
 	*index.KeyTable
 	until uint64 // the last entry of the log that was looked at
 	full  bool   // there was no room for more
-	// broken says that the log can't be read there. There will be no file, and a search goes without what is missing.
-	broken error
+	// broken says that the log is corrupt there. Until it is repaired there is no file, and a search goes without what
+	// is missing. The log is read again from retryAt on.
+	broken  error
+	retryAt time.Time
 }
 
 // Open opens the index. It lists the directory, and reads no file.

@@ -1,0 +1,250 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/internal/sealed"
+	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/packs"
+	"github.com/duolog/duolog/raftlog/internal/segment"
+)
+
+// Every reader that fails on a stored file reports it as a suspect. One goroutine per log verifies suspects, records
+// those that are corrupt, and drives their repair. Because it verifies first, readers may report liberally: a file
+// that was removed under a reader, or a transient read error, has no consequences.
+
+// IsCorrupt reports whether err says that a segment, pack, checkpoint or sealed file does not hold what was written.
+func IsCorrupt(err error) bool {
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, packs.ErrDamaged) || errors.Is(err, sealed.ErrDamaged) ||
+		errors.Is(err, checkpoint.ErrDamaged)
+}
+
+// suspects are the files that wait for verification, by their names within a generation.
+type suspects struct {
+	mu    sync.Mutex
+	names map[string]bool // guarded by mu
+	wake  notify.Signal
+}
+
+func (s *suspects) add(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.names == nil {
+		s.names = map[string]bool{}
+	}
+	s.names[name] = true
+	s.wake.Notify()
+}
+
+func (s *suspects) take() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names := slices.Sorted(maps.Keys(s.names))
+	clear(s.names)
+	return names
+}
+
+// nameInGeneration reduces a path to its last two elements, such as "log/NAME".
+func nameInGeneration(file string) string {
+	return path.Join(path.Base(path.Dir(file)), path.Base(file))
+}
+
+// ReportCorruption tells the log that one of its files seems corrupt. It does not block. In the background the log
+// verifies the file; if it is corrupt, the log records and logs file and position, hands over leadership, and repairs
+// the file from another replica. A report about a sound or deleted file has no effect.
+//
+// Only the last two elements of file count, so it may be a path on disk or a CopiedFile.Name. The result is cause,
+// extended by the offline repair command if this replica is the only one. The log's own read methods and the files of
+// Files report by themselves; callers need this method for checksums that they verify themselves.
+func (l *Log) ReportCorruption(file string, cause error) error {
+	if name := nameInGeneration(file); !l.opt.Integrity.known(l.cfg.Dir, name) {
+		l.suspects.add(name)
+	}
+	if v := l.view.Load(); v != nil && soleVoter(v.conf, l.cfg.Replica) {
+		return l.opt.Integrity.Advise(cause)
+	}
+	return cause
+}
+
+// Advise extends a corruption error of a log without other replicas by what the operator has to do.
+func (in *Integrity) Advise(err error) error {
+	if !IsCorrupt(err) || in.OfflineRepair == "" || strings.Contains(err.Error(), in.OfflineRepair) {
+		return err
+	}
+	return fmt.Errorf("%w; no other replica exists: stop the node and run `%s`", err, in.OfflineRepair)
+}
+
+// reportSegment passes on the result of a read from the segments, and reports corruption.
+func (l *Log) reportSegment(err error) error {
+	if err == nil {
+		return nil
+	}
+	if c, ok := errors.AsType[*segment.CorruptError](err); ok {
+		return l.ReportCorruption(c.File, err)
+	}
+	return err
+}
+
+// reportPack is reportSegment for a read from the pack of a segment.
+func (l *Log) reportPack(from *packs.Set, sequence uint64, err error) error {
+	if !errors.Is(err, packs.ErrDamaged) && !errors.Is(err, sealed.ErrDamaged) {
+		return err
+	}
+	return l.ReportCorruption(from.File(sequence), fmt.Errorf("%w: %w", ErrCorrupt, err))
+}
+
+// Corrupt reports whether this replica has a corrupt file that is not repaired yet.
+func (l *Log) Corrupt() bool { return len(l.opt.Integrity.Of(l.cfg.Dir)) > 0 }
+
+// Bounds of the time between two attempts to repair.
+const (
+	firstRepairRetry = 500 * time.Millisecond
+	lastRepairRetry  = 30 * time.Second
+)
+
+// watchCorruption is the goroutine that responds to corruption. It has no timer while there is none.
+func (l *Log) watchCorruption() {
+	for delay := firstRepairRetry; l.ctx.Err() == nil; {
+		changed := l.LeaderChanged()
+		for _, c := range l.opt.Integrity.Of(l.cfg.Dir) {
+			if !slices.Contains(l.storedFiles(), nameInGeneration(c.File)) || !strings.HasPrefix(c.File, l.storedPath("")) {
+				l.resolved(c.File) // retention, compaction or a snapshot has replaced it
+			}
+		}
+		for _, name := range l.suspects.take() {
+			l.confirm(name)
+		}
+		var retry <-chan time.Time
+		if l.Corrupt() {
+			l.repair()
+		}
+		if l.Corrupt() {
+			retry, delay = time.After(delay), min(2*delay, lastRepairRetry)
+		} else {
+			changed, delay = nil, firstRepairRetry
+		}
+		select {
+		case <-l.ctx.Done():
+		case <-l.suspects.wake:
+		case <-changed:
+		case <-retry:
+		}
+	}
+}
+
+// confirm verifies a file and updates its record. It reads both the page cache and the device, because either can be
+// corrupt alone.
+func (l *Log) confirm(name string) {
+	file := l.storedPath(name)
+	err := l.verifyFile(l.cfg.FS, name)
+	if _, cached := l.cfg.FS.(vfs.UncachedFS); cached && err == nil {
+		err = l.verifyFile(vfs.Uncached(l.cfg.FS), name)
+	}
+	switch {
+	case l.ctx.Err() != nil:
+	case err == nil:
+		l.resolved(file)
+	case IsCorrupt(err):
+		l.recordCorruption(file, err, l.loneVoter())
+	default:
+		l.logger.Warn("cannot verify a file", "file", file, "err", err)
+	}
+}
+
+func (l *Log) recordCorruption(file string, err error, unreplicated bool) {
+	if unreplicated {
+		err = l.opt.Integrity.Advise(err)
+	}
+	if l.opt.Integrity.record(Corruption{Dir: l.cfg.Dir, File: file, Err: err, Unreplicated: unreplicated}) {
+		l.logger.Error("corrupt file detected", "file", file, "err", err)
+	}
+}
+
+func (l *Log) resolved(file string) {
+	if l.opt.Integrity.resolve(file) {
+		l.logger.Info("corrupt file repaired or replaced", "file", file)
+	}
+}
+
+func (l *Log) storedPath(name string) string {
+	return l.generationDir(l.files.Load().generation) + "/" + name
+}
+
+// storedFiles lists the files of the current generation that cannot be derived from others.
+func (l *Log) storedFiles() (names []string) {
+	f := l.files.Load()
+	for _, s := range f.seg.Segments() {
+		names = append(names, logPrefix+s.Name)
+	}
+	for _, p := range f.packs.Packs() {
+		if p.Merged == 0 {
+			names = append(names, packPrefix+packs.Name(p.Sequence))
+		}
+	}
+	for _, name := range f.merged.Names() {
+		names = append(names, path.Join(mergedDir, name))
+	}
+	for _, name := range f.machine.Names() {
+		names = append(names, path.Join(filesDir, name))
+	}
+	for _, name := range f.ckpt.Files() {
+		names = append(names, ckptPrefix+name)
+	}
+	return names
+}
+
+// FileChecker is a Machine that can name the position of corruption in one of the files that it keeps in Log.Files.
+type FileChecker interface {
+	CheckFile(fs vfs.FS, file string, uid UID) error
+}
+
+// verifyFile reads all of one of storedFiles through fs. A file that is missing or unreadable is corrupt, unless the
+// log no longer has it.
+func (l *Log) verifyFile(fs vfs.FS, name string) (err error) {
+	f, uid := l.files.Load(), [16]byte(l.cfg.UID)
+	file := path.Join(l.generationDir(f.generation), name)
+	switch sub, base := path.Split(name); sub {
+	case logPrefix:
+		err = f.seg.VerifyFile(fs, base)
+	case packPrefix:
+		_, err = packs.Check(fs, file, uid, nil)
+	case ckptPrefix:
+		if err = f.ckpt.VerifyFile(fs, base); err != nil {
+			err = fmt.Errorf("%s: %w", file, err)
+		}
+	case mergedDir + "/", filesDir + "/":
+		if err = sealed.Check(fs, file, uid); IsCorrupt(err) {
+			if located := l.locate(fs, sub, file); IsCorrupt(located) {
+				err = located
+			}
+		}
+	}
+	switch {
+	case err == nil, f != l.files.Load(), !slices.Contains(l.storedFiles(), name):
+		return nil
+	case errors.Is(err, vfs.ErrNotExist), errors.Is(err, syscall.EIO):
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	return err
+}
+
+// locate looks for the position of the corruption in a sealed file, whose own checksum covers all of it.
+func (l *Log) locate(fs vfs.FS, sub, file string) error {
+	if sub == mergedDir+"/" {
+		return packs.CheckMerged(fs, file, l.cfg.UID)
+	}
+	if m, ok := l.cfg.Machine.(FileChecker); ok {
+		return m.CheckFile(fs, file, l.cfg.UID)
+	}
+	return nil
+}
