@@ -33,6 +33,21 @@ type clock struct {
 type peerClock struct {
 	reading time.Time
 	heard   time.Time
+	behind  time.Time // since when an unbroken series of readings is more than maxStep behind our clock; zero: it is not
+}
+
+// A reading is as old as its message, so messages that waited in a buffer while either process was paused make the peer's
+// clock look slow. They arrive in one burst and current ones follow, whereas real skew shows in every message.
+const (
+	// skewConfirmAfter is how long a peer's readings must be behind before the alarm is raised.
+	skewConfirmAfter = 5 * time.Second
+	// maxReadingGap is the longest silence within a series of readings.
+	maxReadingGap = 2 * time.Second
+)
+
+// confirmsSkew reports whether the peer's clock has been behind for skewConfirmAfter, and still is.
+func (p peerClock) confirmsSkew() bool {
+	return !p.behind.IsZero() && p.heard.Sub(p.behind) >= skewConfirmAfter && time.Since(p.heard) <= maxReadingGap
 }
 
 func newClock(self uint64, wall func() time.Time, maxStep time.Duration, last int64) *clock {
@@ -46,7 +61,14 @@ func (c *clock) observe(peer uint64, wallMs int64) {
 	if !slices.Contains(c.voters, peer) {
 		return
 	}
-	c.peers[peer] = peerClock{reading: time.UnixMilli(wallMs), heard: time.Now()}
+	last, p := c.peers[peer], peerClock{reading: time.UnixMilli(wallMs), heard: time.Now()}
+	if c.wall().Sub(p.reading) > c.maxStep {
+		p.behind = last.behind
+		if p.behind.IsZero() || p.heard.Sub(last.heard) > maxReadingGap {
+			p.behind = p.heard
+		}
+	}
+	c.peers[peer] = p
 }
 
 // members sets whose clocks count.
@@ -98,13 +120,14 @@ func (c *clock) read() (int64, string) {
 
 // believable is the wall clock, or the latest time that a majority's clocks have reached if the wall is more than maxStep
 // ahead of that. Voters that were not heard of count as not having reached it; before a majority was heard of, and for a
-// replica that is no voter, nothing is known.
+// replica that is no voter, nothing is known. The majority's time is used at once; the alarm waits for confirmation.
 func (c *clock) believable(wall time.Time) (t time.Time, known bool) {
 	c.alarm = ""
-	offsets := []time.Duration{0}
+	offsets, confirmed := []time.Duration{0}, false
 	for _, id := range c.voters {
 		if p, ok := c.peers[id]; ok {
 			offsets = append(offsets, p.reading.Add(time.Since(p.heard)).Sub(wall))
+			confirmed = confirmed || p.confirmsSkew()
 		}
 	}
 	majority := len(c.voters)/2 + 1
@@ -114,7 +137,9 @@ func (c *clock) believable(wall time.Time) (t time.Time, known bool) {
 	slices.Sort(offsets)
 	reached := offsets[len(offsets)-majority]
 	if reached < -c.maxStep {
-		c.alarm = "this node's clock is " + (-reached).Round(time.Millisecond).String() + " ahead of the majority's; their time is used"
+		if confirmed {
+			c.alarm = "this node's clock is " + (-reached).Round(time.Second).String() + " ahead of the majority's; their time is used"
+		}
 		return wall.Add(reached), true
 	}
 	return wall, true

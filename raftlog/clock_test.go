@@ -38,6 +38,12 @@ func TestClockFollowsTheMajority(t *testing.T) {
 		skew = time.Hour // one wrong clock must not fire every timer
 		peersAgreeWithRealTime()
 		time.Sleep(time.Second)
+		at(time.Since(begin), false)
+		for range skewConfirmAfter / time.Second {
+			peersAgreeWithRealTime()
+			time.Sleep(time.Second)
+		}
+		peersAgreeWithRealTime()
 		at(time.Since(begin), true)
 
 		skew = 0
@@ -123,8 +129,8 @@ func TestStepShowsBeforePeersAreHeardAgain(t *testing.T) {
 		c.read()
 		time.Sleep(100 * time.Millisecond)
 		skew = time.Hour
-		if got, alarm := c.read(); alarm == "" || time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
-			t.Fatalf("time %v ahead, alarm %q", time.Until(time.UnixMilli(got)), alarm)
+		if got, _ := c.read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
+			t.Fatalf("time %v ahead", time.Until(time.UnixMilli(got)))
 		}
 	})
 }
@@ -149,11 +155,14 @@ func TestWrongClocksOfAMinority(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			clock := newClock(1, func() time.Time { return time.Now().Add(time.Minute) }, 5*time.Second, 0)
 			clock.members(c.voters)
-			for _, id := range c.ahead {
-				clock.observe(id, time.Now().Add(time.Minute).UnixMilli())
-			}
-			for _, id := range c.right {
-				clock.observe(id, time.Now().UnixMilli())
+			for range skewConfirmAfter/time.Second + 1 {
+				time.Sleep(time.Second)
+				for _, id := range c.ahead {
+					clock.observe(id, time.Now().Add(time.Minute).UnixMilli())
+				}
+				for _, id := range c.right {
+					clock.observe(id, time.Now().UnixMilli())
+				}
 			}
 			got, alarm := clock.read()
 			if believed := time.Until(time.UnixMilli(got)) > time.Second; believed != c.believed || believed == (alarm != "") {
@@ -171,8 +180,8 @@ func TestStartWithAWrongClock(t *testing.T) {
 		c.read()
 		time.Sleep(time.Second)
 		c.observe(2, time.Now().UnixMilli())
-		if got, alarm := c.read(); alarm == "" || time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
-			t.Fatalf("time %v ahead, alarm %q", time.Until(time.UnixMilli(got)), alarm)
+		if got, _ := c.read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
+			t.Fatalf("time %v ahead", time.Until(time.UnixMilli(got)))
 		}
 	})
 }
@@ -190,8 +199,61 @@ func TestClockOfNoVoter(t *testing.T) {
 			c.read()
 			time.Sleep(time.Second)
 		}
-		if got, alarm := c.read(); alarm == "" || time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
-			t.Fatalf("time %v ahead, alarm %q", time.Until(time.UnixMilli(got)), alarm)
+		if got, _ := c.read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
+			t.Fatalf("time %v ahead", time.Until(time.UnixMilli(got)))
 		}
 	})
+}
+
+func TestPauseRaisesNoClockAlarm(t *testing.T) {
+	const heartbeat, pause = 100 * time.Millisecond, time.Minute
+	// backlog delivers at once the heartbeats that were sent during the pause.
+	backlog := func(deliver func(sent time.Time)) {
+		sent := time.Now()
+		<-time.After(pause) // virtual time
+		for ; sent.Before(time.Now()); sent = sent.Add(heartbeat) {
+			deliver(sent)
+		}
+	}
+	for name, pauseOnce := range map[string]func(skew *time.Duration, deliver func(sent time.Time)){
+		"paused process": func(_ *time.Duration, deliver func(time.Time)) { backlog(deliver) },
+		"stalled peer": func(_ *time.Duration, deliver func(time.Time)) {
+			<-time.After(pause)
+			deliver(time.Now().Add(-pause))
+		},
+		// All wall clocks advance, but the monotonic clock of a suspended machine does not.
+		"suspended machine": func(skew *time.Duration, deliver func(time.Time)) {
+			sent := time.Now().Add(*skew)
+			*skew += pause
+			deliver(sent)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				var skew time.Duration
+				wall := func() time.Time { return time.Now().Add(skew) }
+				c := newClock(1, wall, 5*time.Second, 0)
+				c.members([]uint64{1, 2, 3, 4, 5})
+				for peer := uint64(2); peer <= 5; peer++ {
+					c.observe(peer, wall().UnixMilli())
+				}
+				deliver := func(sent time.Time, peers ...uint64) {
+					for _, peer := range peers {
+						c.observe(peer, sent.UnixMilli())
+					}
+					if _, alarm := c.read(); alarm != "" {
+						t.Fatal(alarm)
+					}
+				}
+				for range 2 {
+					pauseOnce(&skew, func(sent time.Time) { deliver(sent, 2, 3, 4, 5) })
+				}
+				// A follower hears only from its leader, so the other readings stay stale.
+				for range 2 * skewConfirmAfter / heartbeat {
+					time.Sleep(heartbeat)
+					deliver(wall(), 2)
+				}
+			})
+		})
+	}
 }

@@ -443,6 +443,7 @@ func TestOneWrongClockRaisesAnAlarm(t *testing.T) {
 		if got := time.UnixMilli(l.Status().LogTime); time.Until(got) > 10*time.Second {
 			t.Fatalf("log time is %v ahead", time.Until(got))
 		}
+		w.sleep(skewConfirmAfter)
 		if l.Status().Alarm == "" {
 			t.Fatal("no alarm")
 		}
