@@ -21,6 +21,13 @@ type damage struct {
 
 func (d *damage) Error() string { return fmt.Sprintf("index file %s is damaged: %s", d.path, d.reason) }
 
+const reasonMissing = "it is missing"
+
+func isMissing(err error) bool {
+	d, ok := errors.AsType[*damage](err)
+	return ok && d.reason == reasonMissing
+}
+
 func (f *file) damaged(format string, args ...any) error {
 	return &damage{f.name, f.path, fmt.Sprintf(format, args...)}
 }
@@ -54,7 +61,7 @@ func openFile(fs vfs.FS, dir string, uid [16]byte, name Name, cache *blockCache)
 	f, err := fs.Open(at)
 	if err != nil {
 		if errors.Is(err, vfs.ErrNotExist) {
-			return nil, &damage{name, at, "it is missing"}
+			return nil, &damage{name, at, reasonMissing}
 		}
 		return nil, err
 	}

@@ -73,13 +73,27 @@ func (s *Set) repair(n Name, cause error) error {
 		if !s.needed(n) {
 			return errGone
 		}
-		s.cfg.Logger.Warn("an index file is rebuilt", "file", path.Join(s.cfg.Dir, n.file()), "because", cause)
+		file := path.Join(s.cfg.Dir, n.file())
+		switch {
+		case n.Level == 0 && !s.Durable(n.Number):
+			// Index files are not copied with a snapshot or a backup, so this is routine.
+			s.cfg.Logger.Info("building index file from the log", "file", file)
+		case isMissing(cause) && s.exists(file):
+			return nil // it was built after the caller tried to open it
+		default:
+			s.cfg.Logger.Warn("rebuilding corrupt or missing index file", "file", file, "err", cause)
+		}
 		s.rebuilt.Add(1)
 		if n.Level > 0 {
 			return s.makeMerged(n)
 		}
 		return s.makeSidecar(n.Number, true)
 	})
+}
+
+func (s *Set) exists(file string) bool {
+	_, err := s.cfg.FS.Size(file)
+	return err == nil
 }
 
 // once runs job for a file unless somebody does already; then it waits for that one's result.
@@ -294,7 +308,7 @@ func (s *Set) next() (func() error, Name) {
 		case st.complete():
 			return func() error { return s.once(n, func() error { return s.makeSidecar(n.Number, false) }) }, n
 		case s.ready:
-			return func() error { return s.repair(n, errors.New("it is missing")) }, n
+			return func() error { return s.repair(n, &damage{n, path.Join(s.cfg.Dir, n.file()), reasonMissing}) }, n
 		}
 	}
 	if n, ok := s.nextMerged(); ok && s.ready {
