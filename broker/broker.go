@@ -364,7 +364,7 @@ func (b *Broker) close() error {
 		hide, cancel := context.WithTimeout(ctx, b.opts.DrainTimeout/hideShare)
 		defer cancel()
 		if err := b.meta.Hide(hide); err != nil && !errors.Is(err, kraft.ErrNotRegistered) {
-			b.log.Warn("clients could not be told that this node leaves", "err", err)
+			b.log.Log(ctx, b.shutdownLevel(), "failed to fence this node before shutdown", "err", err)
 		}
 	}
 	if b.shards != nil && b.peers != nil && b.Err() == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ const outageInterval = 500 * time.Millisecond
 // outage is what can't be written to, as far as this node can tell.
 type outage struct {
 	shards     map[image.ShardID]bool
+	names      []string // of the shards
 	partitions []string // the first ones, by name
 	count, all int
 	held       int            // those of which this node has a replica
@@ -32,16 +34,43 @@ type outage struct {
 // maxNamedPartitions are named in a sentence about more.
 const maxNamedPartitions = 3
 
+// A condition is logged once it has lasted for so many checks. Counting checks instead of time keeps a process that was
+// paused from reporting the state that it finds in the moment when it resumes.
+const (
+	outageChecks = 3
+	quorumChecks = 7 // longer than an election takes
+)
+
+// condition debounces the log messages about something that is checked periodically.
+type condition struct {
+	checks int    // consecutive ones in which it held
+	logged string // the reason that was logged last; "" if there is none
+}
+
+// update takes the result of a check, "" for healthy. It reports whether to log a new reason, or the recovery.
+func (c *condition) update(reason string, after int) (raised, cleared bool) {
+	if reason == "" {
+		cleared = c.logged != ""
+		*c = condition{}
+		return false, cleared
+	}
+	if c.checks++; c.checks < after || reason == c.logged {
+		return false, false
+	}
+	c.logged = reason
+	return true, false
+}
+
 // watchOutage looks for partitions that take no writes, until ctx ends.
 func (s *shards) watchOutage(ctx context.Context) {
+	var unavailable condition
 	for range ticks.Every(ctx, outageInterval) {
 		before, now := s.outage.Load(), s.findOutage()
-		switch text := now.String(); {
-		case text == before.String():
-		case text == "":
-			s.b.log.Info("all partitions take writes again")
-		default:
-			s.b.log.Error("partitions take no writes", "why", text)
+		switch raised, cleared := unavailable.update(now.String(), outageChecks); {
+		case raised:
+			s.b.log.Error("shards are unavailable for writes", "why", now.String())
+		case cleared:
+			s.b.log.Info("all shards are available for writes again")
 		}
 		s.outage.Store(now)
 		if (before == nil) != (now == nil) {
@@ -59,7 +88,7 @@ func (s *shards) findOutage() *outage {
 		if s.takesWrites(shard, away) {
 			continue
 		}
-		o.shards[shard.ID] = true
+		o.shards[shard.ID], o.names = true, append(o.names, shard.Name)
 		if _, here := s.store(shard.ID); here {
 			o.here = true
 		}
@@ -101,16 +130,22 @@ func (s *shards) takesWrites(shard *image.Shard, away []image.NodeID) bool {
 			return false
 		}
 	}
-	if slices.Contains(away, shard.Leader) {
-		return false
-	}
-	there := 0
-	for _, r := range shard.Replicas {
-		if !slices.Contains(away, r.Node) && !shard.Lags(r) {
-			there++
+	return hasMajority(shard, away)
+}
+
+// hasMajority reports whether the metadata show a live leader and a majority in sync. While a shard moves, the new
+// replicas do not vote until they have caught up, so a majority of the previous ones is sufficient.
+func hasMajority(shard *image.Shard, away []image.NodeID) bool {
+	majority := func(nodes []image.NodeID) bool {
+		inSync := 0
+		for _, node := range nodes {
+			if r, kept := shard.KeptOn(node); kept && !slices.Contains(away, node) && !shard.Lags(r) {
+				inSync++
+			}
 		}
+		return inSync > len(nodes)/2
 	}
-	return there > len(shard.Replicas)/2
+	return !slices.Contains(away, shard.Leader) && (majority(shard.Nodes()) || majority(shard.Before))
 }
 
 func (o *outage) countPartitions(img *image.Image, s *shards) {
@@ -141,7 +176,12 @@ func (o *outage) String() string {
 		return ""
 	}
 	what := "nothing can be written"
-	if o.count < o.all {
+	switch {
+	case o.count == 0 && len(o.names) == 1: // a shard without partitions may still coordinate groups and transactions
+		what = fmt.Sprintf("shard %s is unavailable (it has no partitions)", o.names[0])
+	case o.count == 0:
+		what = fmt.Sprintf("shards %s are unavailable (they have no partitions)", strings.Join(o.names, ", "))
+	case o.count < o.all:
 		what = fmt.Sprintf("%d of %d partitions take no writes (%s", o.count, o.all, strings.Join(o.partitions, ", "))
 		if o.count > len(o.partitions) {
 			what += ", …"
@@ -149,7 +189,7 @@ func (o *outage) String() string {
 		what += ")"
 	}
 	if len(o.away) == 0 {
-		return what + ": their replicas elect no leader; the logs of their nodes say why"
+		return what + ": the replicas have not elected a leader; check the logs of their nodes"
 	}
 	return what + ": " + missing(o.away)
 }
@@ -160,6 +200,15 @@ func (s *shards) unsafe() string {
 		return o.String()
 	}
 	return s.catchingUp()
+}
+
+// shutdownLevel is the log level for a step of a graceful shutdown that needs other nodes and has failed. That is expected
+// when the whole cluster shuts down.
+func (b *Broker) shutdownLevel() slog.Level {
+	if b.meta.InTouch() {
+		return slog.LevelWarn
+	}
+	return slog.LevelInfo
 }
 
 // lacks is what does not work although this node does.
@@ -222,22 +271,21 @@ func (b *Broker) quorumVoters() (voters []image.NodeID) {
 	return voters
 }
 
-// quorumPatience is how long the metadata quorum may be without a leader until the log tells: longer than elections take.
-const quorumPatience = 3 * time.Second
-
 // watchQuorum logs why the metadata quorum is out of reach, also while this node starts and waits for it, until ctx ends.
 func (b *Broker) watchQuorum(ctx context.Context) {
-	told, since := "", time.Now()
+	var unavailable condition
+	previous := ""
 	for range ticks.Every(ctx, outageInterval) {
-		text := b.lacksQuorum()
-		if text == "" {
-			if since = time.Now(); told != "" {
-				b.log.Info("the metadata quorum is in reach again")
-			}
-			told = ""
-		} else if text != told && time.Since(since) > quorumPatience {
-			b.log.Warn("no metadata quorum", "why", text)
-			told = text
+		reason := b.lacksQuorum()
+		if reason == leaderlessQuorum && previous != reason {
+			unavailable.checks = 0 // the last voter has just become reachable, so the election only begins
+		}
+		previous = reason
+		switch raised, cleared := unavailable.update(reason, quorumChecks); {
+		case raised:
+			b.log.Warn("no metadata quorum", "why", reason)
+		case cleared:
+			b.log.Info("the metadata quorum is in reach again")
 		}
 	}
 }

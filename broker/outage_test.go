@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -191,5 +192,56 @@ func TestANewDiskIsNoAlarm(t *testing.T) {
 	}
 	if lines := strings.Count(said.String(), "\n"); lines > 5 {
 		t.Errorf("%d warnings:\n%s", lines, said)
+	}
+}
+
+func TestMajorityOfMovingShard(t *testing.T) {
+	replicas := func(nodes ...image.NodeID) (all []image.Replica) {
+		for _, n := range nodes {
+			all = append(all, image.Replica{Node: n, ID: uint64(n)})
+		}
+		return all
+	}
+	grows := image.Shard{Leader: 1, Replicas: replicas(1, 2, 3), Behind: []uint64{2, 3}, Before: []image.NodeID{1}}
+	moves := image.Shard{
+		Leader: 1, Replicas: replicas(4, 5, 6), Behind: []uint64{4, 5, 6},
+		Retiring: replicas(1, 2, 3), Before: []image.NodeID{1, 2, 3},
+	}
+	for name, c := range map[string]struct {
+		shard image.Shard
+		away  []image.NodeID
+		want  bool
+	}{
+		"one replica grows to three":       {grows, nil, true},
+		"the only complete one is down":    {grows, []image.NodeID{1}, false},
+		"all replicas move":                {moves, []image.NodeID{2}, true},
+		"most previous replicas are down":  {moves, []image.NodeID{2, 3}, false},
+		"most replicas lag without a move": {image.Shard{Leader: 1, Replicas: grows.Replicas, Behind: grows.Behind}, nil, false},
+	} {
+		if got := hasMajority(&c.shard, c.away); got != c.want {
+			t.Errorf("%s: hasMajority is %v", name, got)
+		}
+	}
+}
+
+func TestOutageWithoutPartitionsNamesShards(t *testing.T) {
+	for _, all := range []int{0, 4} {
+		o := &outage{names: []string{"broker-1"}, all: all, away: []image.NodeID{2}}
+		if got := o.String(); !strings.HasPrefix(got, "shard broker-1 is unavailable (it has no partitions): node 2 ") {
+			t.Errorf("with %d partitions elsewhere: %s", all, got)
+		}
+	}
+}
+
+func TestConditionLogsLastingReasonsOnce(t *testing.T) {
+	var c condition
+	var logged []string
+	for i, reason := range []string{"a", "a", "", "a", "b", "b", "b", "c", "", ""} {
+		if raised, cleared := c.update(reason, 3); raised || cleared {
+			logged = append(logged, fmt.Sprint(i, ":", reason))
+		}
+	}
+	if want := []string{"5:b", "7:c", "8:"}; !slices.Equal(logged, want) {
+		t.Errorf("logged %v, want %v", logged, want)
 	}
 }

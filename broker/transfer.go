@@ -148,13 +148,13 @@ func (s *shards) handOver(ctx context.Context) {
 			if err := store.Log().HandOver(ctx); err == nil {
 				moved.Store(true)
 			} else {
-				s.b.log.Warn("a shard has no other leader yet; its replicas will elect one", "shard", id, "err", err)
+				s.b.log.Log(ctx, s.b.shutdownLevel(), "failed to transfer shard leadership before shutdown", "shard", id, "err", err)
 			}
 		})
 	}
 	moving.Wait()
 	if err := s.b.meta.HandOver(ctx); err != nil {
-		s.b.log.Warn("the metadata quorum has no other leader yet; its voters will elect one", "err", err)
+		s.b.log.Log(ctx, s.b.shutdownLevel(), "failed to transfer metadata quorum leadership before shutdown", "err", err)
 	}
 	if moved.Load() {
 		// Clients ask here once more and are told who leads now. One whose connection ended without an answer would come back with

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 )
 
 // raftLogger passes the library's lines on. Its informational ones are debugging to an operator.
@@ -13,10 +14,18 @@ func (r raftLogger) Debugf(f string, v ...any) { r.l.Debug(fmt.Sprintf(f, v...))
 func (r raftLogger) Info(v ...any)             { r.l.Debug(fmt.Sprint(v...)) }
 func (r raftLogger) Infof(f string, v ...any)  { r.l.Debug(fmt.Sprintf(f, v...)) }
 func (r raftLogger) Warning(v ...any)          { r.l.Warn(fmt.Sprint(v...)) }
+func (r raftLogger) Error(v ...any)            { r.l.Error(fmt.Sprint(v...)) }
+func (r raftLogger) Errorf(f string, v ...any) { r.l.Error(fmt.Sprintf(f, v...)) }
 
-func (r raftLogger) Warningf(f string, v ...any) { r.l.Warn(fmt.Sprintf(f, v...)) }
-func (r raftLogger) Error(v ...any)              { r.l.Error(fmt.Sprint(v...)) }
-func (r raftLogger) Errorf(f string, v ...any)   { r.l.Error(fmt.Sprintf(f, v...)) }
+// Warningf logs a leader's step-down as information. It precedes ordinary elections and the end of a cluster shutdown, and
+// the node reports a lasting outage once for all of its logs.
+func (r raftLogger) Warningf(f string, v ...any) {
+	if strings.Contains(f, "stepped down to follower") {
+		r.l.Info("leader stepped down: no response from a majority of replicas")
+		return
+	}
+	r.l.Warn(fmt.Sprintf(f, v...))
+}
 
 // Fatal and Panic end this replica: the host turns the panic into its failure.
 func (r raftLogger) Fatal(v ...any)            { panic(fmt.Sprint(v...)) }

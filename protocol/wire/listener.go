@@ -288,7 +288,12 @@ func (l *Listener) logEnd(c *Conn, err, cause error) {
 	if c.who != nil {
 		log = log.With("who", c.who.String())
 	}
-	log.Warn("connection cut", "reason", err, "frames", c.framesRead, "age", time.Since(c.opened).Round(time.Millisecond))
+	level := slog.LevelWarn
+	if errors.Is(err, ErrStranger) { // routine: the command line detects the protocol of an address by trying one
+		level = slog.LevelInfo
+	}
+	log.Log(context.Background(), level, "connection cut", "reason", err, "frames", c.framesRead,
+		"age", time.Since(c.opened).Round(time.Millisecond))
 }
 
 // quietEnd: ends that belong to daily life.
