@@ -28,6 +28,8 @@ type QuorumNode struct {
 	LogEnd int64 `json:"log_end"`
 	Lag    int64 `json:"lag"`
 	Active bool  `json:"active"` // heard of lately
+	// Rejoining is set for a voter that has a new data directory. It copies the metadata log and cannot vote yet.
+	Rejoining bool `json:"rejoining,omitempty"`
 }
 
 // Node is a node that is registered.
@@ -113,7 +115,18 @@ func (c Cluster) quorum(ctx context.Context) (Quorum, error) {
 		return all
 	}
 	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, Committed: p.HighWatermark, Voters: nodes(p.CurrentVoters), Observers: nodes(p.Observers)}
+	q.mergeRejoining()
 	return q, refusedCode(p.ErrorCode, p.ErrorMessage)
+}
+
+// mergeRejoining lists a node once that DescribeQuorum lists twice: its lost replica as a voter, the new one as an observer.
+func (q *Quorum) mergeRejoining() {
+	for i, v := range q.Voters {
+		if at := slices.IndexFunc(q.Observers, func(o QuorumNode) bool { return o.ID == v.ID }); at >= 0 {
+			q.Voters[i] = q.Observers[at]
+			q.Voters[i].Rejoining, q.Observers = true, slices.Delete(q.Observers, at, at+1)
+		}
+	}
 }
 
 // SetVoter makes a node a voter of the metadata quorum, or one that follows.

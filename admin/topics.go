@@ -37,10 +37,13 @@ type Partition struct {
 	Bytes       int64   `json:"bytes,omitempty"` // on the leader
 	// Compaction is how far the partition's leader has compacted it; nil if the topic is not compacted.
 	Compaction *kafka.Compaction `json:"compaction,omitempty"`
+
+	// movingWithMajority is set while the partition is reassigned and a majority of its previous replicas is available.
+	movingWithMajority bool
 }
 
 // TakesWrites says that enough replicas are in sync for what is written to be acknowledged.
-func (p *Partition) TakesWrites() bool { return len(p.InSync) > len(p.Replicas)/2 }
+func (p *Partition) TakesWrites() bool { return len(p.InSync) > len(p.Replicas)/2 || p.movingWithMajority }
 
 // NewTopic says what to create.
 type NewTopic struct {
@@ -100,6 +103,7 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 	for _, t := range known.Topics.Sorted() {
 		topics = append(topics, topicOf(&t))
 	}
+	c.addMoves(ctx, topics...)
 	return topics, nil
 }
 
@@ -140,6 +144,7 @@ func (c *Client) Describe(ctx context.Context, name string) (topic Topic, err er
 	})
 	if err == nil {
 		c.addSizes(ctx, &topic)
+		c.addMoves(ctx, topic)
 	}
 	if leaderless(err) && topic.Partitions != nil {
 		topic.Lacks, err = err.Error(), nil

@@ -1094,6 +1094,7 @@ components:
         log_end: {type: integer, format: int64}
         lag: {type: integer, format: int64}
         active: {type: boolean}
+        rejoining: {type: boolean, description: "the voter has a new data directory; it copies the metadata log and cannot vote yet"}
     Config:
       type: object
       required: [name, value, source, isSet, default, readOnly]

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/internal/enc"
@@ -17,7 +18,9 @@ type Quorum struct {
 	Leader  image.NodeID // image.NoNode: none is known
 	Term    raftlog.Term
 	Commit  raftlog.Index
-	Members []Member // by node; only a leader knows all of Last and Active
+	// Members is sorted by node; only a leader knows all of Last and Active. A node that rejoins with a new data directory
+	// is listed twice, as in Kafka: its lost replica as an inactive voter, and the new one as a non-voter.
+	Members []Member
 }
 
 // Member is a replica of the metadata log.
@@ -28,7 +31,7 @@ type Member struct {
 	Active bool          // heard of lately
 }
 
-// Quorum asks the leader how the quorum stands. Without one in reach it is what this node knows.
+// Quorum returns the leader's view of the quorum. If no leader responds, it returns this node's view, without a leader.
 func (n *Node) Quorum(ctx context.Context) Quorum {
 	leader := n.QuorumLeader()
 	if leader == image.NoNode || leader == n.cfg.NodeID || n.cfg.Network == nil {
@@ -37,39 +40,111 @@ func (n *Node) Quorum(ctx context.Context) Quorum {
 	body, err := n.cfg.Network.Call(ctx, leader, []byte{askQuorum})
 	if err == nil {
 		var q Quorum
-		if q, err = decodeQuorum(body); err == nil && q.Leader != image.NoNode {
+		// An older version that has just lost leadership responds with a follower's view.
+		if q, err = decodeQuorum(body); err == nil && q.Leader == leader {
 			return q
 		}
 	}
-	n.cfg.Logger.Debug("the quorum's leader does not say how it stands", "leader", leader, "err", err)
+	n.cfg.Logger.Debug("quorum leader did not return the quorum status", "leader", leader, "err", err)
 	return n.ownView()
 }
 
+// activityWindow covers one raft heartbeat and its response. Raft clears its activity flags once per election timeout,
+// so a replica is inactive only if two samples this far apart agree.
+const activityWindow = 150 * time.Millisecond
+
+// ownView names a leader only if it is this node: a follower does not know the state of the other replicas.
 func (n *Node) ownView() Quorum {
-	s := n.log.Status()
-	q := Quorum{Leader: image.NoNode, Term: s.Term, Commit: s.Commit}
-	if n.InTouch() {
-		q.Leader = n.QuorumLeader()
-	}
-	progress := n.log.Progress()
-	for _, id := range slices.Concat(s.Voters, s.Learners) {
-		m := Member{Node: n.replicaNode(id), Voter: slices.Contains(s.Voters, id), Last: progress[id].Match}
-		m.Active = progress[id].Active || s.IsLeader && n.heardOf(m.Node) // the log forgets for a moment, now and then, who is active
-		if id == s.Replica {
-			m.Last, m.Active = s.Last, true
+	replicas := n.replicas()
+	if n.log.IsLeader() && slices.ContainsFunc(replicas, func(r replica) bool { return !r.Active && !r.retired }) {
+		before := replicas
+		select {
+		case <-time.After(activityWindow):
+		case <-n.ctx.Done():
 		}
-		q.Members = append(q.Members, m)
+		replicas = n.replicas()
+		for i := range replicas {
+			r := &replicas[i]
+			r.Active = r.Active || slices.ContainsFunc(before, func(b replica) bool { return b.id == r.id && b.Active })
+		}
 	}
-	slices.SortFunc(q.Members, func(a, b Member) int { return cmp.Compare(a.Node, b.Node) })
+	s := n.log.Status()
+	q := Quorum{Leader: image.NoNode, Term: s.Term, Commit: s.Commit, Members: membersOf(replicas)}
+	if s.IsLeader {
+		q.Leader = n.cfg.NodeID
+	}
 	return q
 }
 
-// heardOf says whether a node has sent a heartbeat lately, while this one leads the quorum.
-func (n *Node) heardOf(id image.NodeID) bool {
+// replica is a replica of the metadata log that raft or the image knows.
+type replica struct {
+	Member
+	id      raftlog.ReplicaID
+	retired bool // raft still has it, the image does not: it was replaced or removed
+	pending bool // the image makes it a voter, raft does not yet
+}
+
+// replicas returns all replicas, in the order of their admission.
+func (n *Node) replicas() (all []replica) {
+	s, progress := n.log.Status(), n.log.Progress()
+	desired, known := n.Image().Quorum()
+	ids := slices.Concat(s.Voters, s.Learners)
+	wantsVote := map[raftlog.ReplicaID]bool{}
+	if known {
+		for _, m := range desired.Members {
+			ids, wantsVote[raftlog.ReplicaID(m.Replica)] = append(ids, raftlog.ReplicaID(m.Replica)), m.Voter
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		r := replica{id: id, Member: Member{Node: n.replicaNode(id), Voter: slices.Contains(s.Voters, id)}}
+		wants, listed := wantsVote[id]
+		r.retired, r.pending = known && !listed && id != s.Replica, wants && !r.Voter
+		r.Last, r.Active = progress[id].Match, progress[id].Active || s.IsLeader && n.hasSession(r.Node)
+		if id == s.Replica {
+			r.Last, r.Active = s.Last, true
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// membersOf leaves out retired replicas, except for voters whose successor does not vote yet. The image does not record
+// the node of a retired replica: it is known for founders, and is otherwise the most recently admitted pending voter.
+func membersOf(replicas []replica) (members []Member) {
+	var pending, lost []image.NodeID
+	for _, r := range replicas {
+		if !r.retired {
+			members = append(members, r.Member)
+		} else if r.Voter {
+			lost = append(lost, r.Node)
+		}
+		if r.pending {
+			pending = append(pending, r.Node)
+		}
+	}
+	slices.SortFunc(lost, func(a, b image.NodeID) int { return cmp.Compare(b, a) }) // image.NoNode last
+	for _, node := range lost {
+		i := slices.Index(pending, node)
+		if node == image.NoNode {
+			i = len(pending) - 1
+		}
+		if i >= 0 {
+			members = append(members, Member{Node: pending[i], Voter: true})
+			pending = slices.Delete(pending, i, i+1)
+		}
+	}
+	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Node, b.Node) })
+	return members
+}
+
+// hasSession reports whether a node is unfenced and sends heartbeats. A node that stopped cleanly is fenced, although its
+// session has not expired yet.
+func (n *Node) hasSession(id image.NodeID) bool {
 	known, ok := n.Image().Node(id)
 	n.watching.Lock()
 	defer n.watching.Unlock()
-	return ok && n.watch.alive(known, n.uptime())
+	return ok && !known.Fenced && n.watch.alive(known, n.uptime())
 }
 
 // replicaNode is the node of a replica of the metadata log, this one included.

@@ -229,34 +229,6 @@ func (d *doctor) lookAtDirectory() {
 	d.note(well, "data directory", "", "%s can be written, and no node runs on it", full)
 }
 
-// lookAtQuorum says whether topics and settings can be changed, and would be if another node went.
-func (d *doctor) lookAtQuorum(now clusterState) {
-	const what = "metadata quorum"
-	q := now.quorum
-	if len(q.Voters) == 0 {
-		d.note(dubious, what, "", "it does not answer: %v", now.leaderless)
-		return
-	}
-	heard := 0
-	for _, v := range q.Voters {
-		if v.Active || v.ID == q.Leader {
-			heard++
-		}
-	}
-	says := fmt.Sprintf("%d of %s heard of, led by node %d", heard, count(len(q.Voters), "voter"), q.Leader)
-	if q.Leader < 0 {
-		says = fmt.Sprintf("%d of %s heard of, and no leader", heard, count(len(q.Voters), "voter"))
-	}
-	switch {
-	case q.Leader < 0 || heard <= len(q.Voters)/2:
-		d.note(wrong, what, "start the nodes that are missing (duolog quorum status)", "%s; topics and settings can't be changed", says)
-	case heard < len(q.Voters):
-		d.note(dubious, what, "start the nodes that are missing (duolog quorum status)", "%s", says)
-	default:
-		d.note(well, what, "", "%s", says)
-	}
-}
-
 // lookAtLag names the groups that are behind with nobody there to read.
 func (d *doctor) lookAtLag(ctx context.Context, c *admin.Client) {
 	const most = 200

@@ -21,21 +21,31 @@ type clusterState struct {
 func (d *doctor) lookAtNodes(ctx context.Context, c *admin.Client) clusterState {
 	var now clusterState
 	now.quorum, now.leaderless = c.Quorum(ctx)
-	down := silentVoters(&now.quorum)
 	nodes, err := c.Nodes(ctx)
 	if err != nil {
-		d.note(dubious, "nodes", "", "they can't be listed: %v", err)
-	}
-	for _, n := range nodes {
-		if n.Hidden {
-			down = append(down, n.ID)
-		}
+		d.note(dubious, "nodes", "", "cannot list nodes: %v", err)
 	}
 	topics, err := c.Topics(ctx)
 	if err != nil {
-		d.note(dubious, "topics", "", "they can't be listed: %v", err)
+		d.note(dubious, "topics", "", "cannot list topics: %v", err)
 	}
-	here, missing := map[int32]bool{}, map[int32]bool{} // replicas of nodes
+	d.judgeNodes(&now, nodes, topics)
+	return now
+}
+
+// judgeNodes tells nodes that are down from those that are running and not ready, and reports both.
+func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admin.Topic) {
+	members := map[int32]admin.QuorumNode{}
+	for _, m := range slices.Concat(now.quorum.Voters, now.quorum.Observers) {
+		members[m.ID] = m
+	}
+	down, fenced := silentVoters(&now.quorum), map[int32]bool{}
+	for _, n := range nodes {
+		if fenced[n.ID] = n.Hidden; n.Hidden && !members[n.ID].Active {
+			down = append(down, n.ID)
+		}
+	}
+	inSync, behind := map[int32]int{}, map[int32]int{} // partitions by node
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
@@ -44,33 +54,36 @@ func (d *doctor) lookAtNodes(ctx context.Context, c *admin.Client) clusterState 
 			}
 			for _, r := range p.Replicas {
 				if slices.Contains(p.InSync, r) {
-					here[r] = true
+					inSync[r]++
 				} else {
-					missing[r] = true
+					behind[r]++
 				}
 			}
 		}
 	}
-	if now.leaderless != nil { // then nobody says of brokers that they are down
-		for id := range missing {
-			if !here[id] {
+	if now.leaderless != nil { // without a leader, no node is fenced
+		for id := range behind {
+			if inSync[id] == 0 && !members[id].Active {
 				down = append(down, id)
 			}
 		}
 	}
 	slices.Sort(down)
 	d.down = slices.Compact(down)
-	d.tellOfNodes(now)
-	d.tellOfReplicas(missing)
-	return now
-}
+	d.tellOfNodes(*now)
 
-// tellOfReplicas names nodes that run and lack what others have: they are copying it, or can't.
-func (d *doctor) tellOfReplicas(missing map[int32]bool) {
-	for _, id := range slices.Sorted(maps.Keys(missing)) {
-		if !d.isDown(id) {
-			d.note(dubious, fmt.Sprintf("node %d, replicas", id), "don't stop another node until they are whole; that node's /readyz names the shards, and its log says why",
-				"some lack what their leaders have")
+	const wait = "do not stop another node until /readyz of this one returns 200; it shows the progress"
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(members)), maps.Keys(behind))
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		switch node := fmt.Sprintf("node %d", id); {
+		case d.isDown(id):
+		case members[id].Rejoining:
+			d.note(dubious, node, wait, "rejoining with a new data directory; copying the metadata log, then its replicas")
+		case fenced[id]:
+			d.note(dubious, node, wait, "starting or shutting down; it responds to other nodes but does not serve clients")
+		case behind[id] > 0:
+			d.note(dubious, node+", replicas", wait, "%s out of sync; copying from the leaders", count(behind[id], "partition"))
 		}
 	}
 }
@@ -89,21 +102,58 @@ func (d *doctor) tellOfNodes(now clusterState) {
 	case now.leaderless != nil:
 		waits = "topics and settings can't be changed, and no node can start"
 	default:
-		verdict, waits = dubious, "all works without, but may not if another node stops"
+		verdict, waits = dubious, "the cluster is available but may not tolerate another failure"
 	}
 	if len(d.down) == 0 {
 		if verdict == wrong {
-			d.note(wrong, "cluster", "the nodes' logs say why", "%s, although all nodes answer", waits)
+			d.note(wrong, "cluster", "check the logs of the nodes", "%s, although all nodes respond", waits)
 		}
 		return
 	}
-	answer, ran, runs := "it does not answer the others", "it", "it runs"
+	answer, ran, runs := "it does not respond to other nodes", "it", "it runs"
 	if len(d.down) > 1 {
-		answer, ran, runs = "they don't answer the others", "they", "they run"
+		answer, ran, runs = "they do not respond to other nodes", "they", "they run"
 	}
 	mend := fmt.Sprintf("duolog start, where %s ran and as before; if %s, /readyz there says what is missing", ran, runs)
 	if verdict == dubious {
 		mend += fmt.Sprintf("; if a machine is gone for good: duolog node remove %d", d.down[0])
 	}
 	d.note(verdict, "cluster", mend, "start %s: %s, and %s", nodeNames(d.down, "and"), answer, waits)
+}
+
+// lookAtQuorum says whether topics and settings can be changed, and would be if another node went.
+func (d *doctor) lookAtQuorum(now clusterState) {
+	const what, start = "metadata quorum", "start the nodes that are missing (duolog quorum status)"
+	q := now.quorum
+	if len(q.Voters) == 0 {
+		d.note(dubious, what, "", "no response: %v", now.leaderless)
+		return
+	}
+	var rejoining []int32
+	for _, v := range q.Voters {
+		if v.Rejoining && v.Active {
+			rejoining = append(rejoining, v.ID)
+		}
+	}
+	silent := len(silentVoters(&q))
+	active := len(q.Voters) - silent - len(rejoining)
+	says := fmt.Sprintf("%d of %s active", active, count(len(q.Voters), "voter"))
+	if len(rejoining) > 0 {
+		says += fmt.Sprintf(", %s rejoining", nodeNames(rejoining, "and"))
+	}
+	if q.Leader < 0 {
+		says += ", no leader"
+	} else {
+		says += fmt.Sprintf(", led by node %d", q.Leader)
+	}
+	switch {
+	case q.Leader < 0 || active <= len(q.Voters)/2:
+		d.note(wrong, what, start, "%s; topics and settings can't be changed", says)
+	case silent > 0:
+		d.note(dubious, what, start, "%s", says)
+	case len(rejoining) > 0:
+		d.note(dubious, what, "do not stop another voter until all are active", "%s", says)
+	default:
+		d.note(well, what, "", "%s", says)
+	}
 }

@@ -125,14 +125,6 @@ func TestDoctorWithoutANode(t *testing.T) {
 	startNode(t, "--data-dir", dir, "--listeners", freePorts) // the doctor has left it as it was
 }
 
-func TestDoctorNamesReplicasThatLackSomething(t *testing.T) {
-	d := &doctor{down: []int32{2}}
-	d.tellOfReplicas(map[int32]bool{2: true, 3: true})
-	if len(d.findings) != 1 || d.findings[0].What != "node 3, replicas" || d.findings[0].Verdict != dubious {
-		t.Errorf("%+v", d.findings)
-	}
-}
-
 // TestDoctorKnowsWhatClientsSayOfCertificates: also at a listener that the doctor can't log in at.
 func TestDoctorKnowsWhatClientsSayOfCertificates(t *testing.T) {
 	ca, err := authority.New("shop")

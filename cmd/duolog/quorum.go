@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/ticks"
 )
 
 func newQuorum() *cobra.Command {
@@ -24,9 +27,23 @@ func newQuorum() *cobra.Command {
 			return c.SetVoter(ctx, id, true)
 		}),
 		d.withNode(remove, "follows the metadata quorum", func(ctx context.Context, c *admin.Client, id int32) error {
-			return c.SetVoter(ctx, id, false)
+			if err := c.SetVoter(ctx, id, false); err != nil {
+				return err
+			}
+			return awaitDemotion(ctx, c, id)
 		}))
 	return cmd
+}
+
+// awaitDemotion returns when the node no longer votes. Until then, stopping it may cost the quorum its majority.
+func awaitDemotion(ctx context.Context, c *admin.Client, id int32) error {
+	for range ticks.Every(ctx, 100*time.Millisecond) {
+		q, err := c.Quorum(ctx)
+		if err == nil && !slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == id }) {
+			return nil
+		}
+	}
+	return fmt.Errorf("node %d still votes; the change remains pending (see duolog quorum status): %w", id, ctx.Err())
 }
 
 func (d *dial) quorumStatus() *cobra.Command {
@@ -87,6 +104,8 @@ func printQuorum(w writer, q *admin.Quorum) error {
 			role := part.role
 			if n.ID == q.Leader {
 				role = "leader"
+			} else if n.Rejoining {
+				role = "rejoining"
 			}
 			table.row(n.ID, role, n.LogEnd, n.Lag, yesNo(n.Active))
 		}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/duolog/duolog/admin"
+)
+
+func TestDoctorDistinguishesNodeStates(t *testing.T) {
+	const allActive = "ok metadata quorum: 3 of 3 voters active, led by node 1"
+	down := []string{"warning cluster: start node 3: ", "warning metadata quorum: 2 of 3 voters active, led by node 1"}
+	for name, c := range map[string]struct {
+		third      admin.QuorumNode
+		fenced     bool
+		inSync     []int32
+		leaderless bool
+		want       []string // prefixes of the findings
+	}{
+		"healthy": {third: admin.QuorumNode{Active: true}, inSync: []int32{1, 2, 3}, want: []string{allActive}},
+		"down":    {fenced: true, inSync: []int32{1, 2}, want: down},
+		"starting": {third: admin.QuorumNode{Active: true}, fenced: true, inSync: []int32{1, 2},
+			want: []string{"warning node 3: starting or shutting down", allActive}},
+		"rejoining": {third: admin.QuorumNode{Active: true, Rejoining: true}, inSync: []int32{1, 2}, want: []string{
+			"warning node 3: rejoining with a new data directory; copying",
+			"warning metadata quorum: 2 of 3 voters active, node 3 rejoining, led by node 1",
+		}},
+		"stopped while rejoining": {third: admin.QuorumNode{Rejoining: true}, inSync: []int32{1, 2}, want: down},
+		"copying replicas": {third: admin.QuorumNode{Active: true}, inSync: []int32{1, 2},
+			want: []string{"warning node 3, replicas: 1 partition out of sync; copying", allActive}},
+		"no leader": {inSync: []int32{1, 2}, leaderless: true,
+			want: []string{"wrong cluster: start node 3: ", "wrong metadata quorum: 2 of 3 voters active, no leader"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.third.ID = 3
+			voters := []admin.QuorumNode{{ID: 1, Active: true}, {ID: 2, Active: true}, c.third}
+			d, now := &doctor{}, clusterState{quorum: admin.Quorum{Leader: 1, Voters: voters}}
+			if c.leaderless {
+				now.quorum.Leader, now.leaderless = -1, errors.New("no leader")
+			}
+			partition := admin.Partition{Leader: 1, Replicas: []int32{1, 2, 3}, InSync: c.inSync}
+			nodes := []admin.Node{{ID: 1}, {ID: 2}, {ID: 3, Hidden: c.fenced}}
+			d.judgeNodes(&now, nodes, []admin.Topic{{Partitions: []admin.Partition{partition}}})
+			d.lookAtQuorum(now)
+			if len(d.findings) != len(c.want) {
+				t.Fatalf("findings are %+v, want %q", d.findings, c.want)
+			}
+			for i, f := range d.findings {
+				if got := fmt.Sprintf("%s %s: %s", f.Verdict, f.What, f.Says); !strings.HasPrefix(got, c.want[i]) {
+					t.Errorf("finding is %q, want %q", got, c.want[i])
+				}
+			}
+		})
+	}
+}
