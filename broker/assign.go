@@ -52,7 +52,7 @@ func (a *assigner) reconcile(ctx context.Context, img *image.Image) (inStep bool
 	inStep = true
 	var working sync.WaitGroup
 	errs := make([]error, len(a.tasks))
-	left := make([]bool, len(a.tasks))
+	left, awaited := make([]bool, len(a.tasks)), make([]bool, len(a.tasks))
 	i := 0
 	for id, t := range a.tasks {
 		at := i
@@ -62,17 +62,28 @@ func (a *assigner) reconcile(ctx context.Context, img *image.Image) (inStep bool
 				errs[at] = fmt.Errorf("shard %d: %w", id, err)
 			}
 			left[at] = len(t.open)+len(t.gone) > 0
+			awaited[at] = left[at] && !a.lags(img, id)
 		})
 	}
 	working.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return false, err
 	}
-	if slices.Contains(left, true) {
-		return false, nil
+	if !slices.Contains(awaited, true) {
+		a.reached(img.Version())
 	}
-	a.reached(img.Version())
-	return true, nil
+	return !slices.Contains(left, true), nil
+}
+
+// lags reports whether this node's replica of a shard is out of sync. Requests do not wait for its queues, as they do not
+// on a node without a replica: copying the shard may take hours, and the replica serves no client until then.
+func (a *assigner) lags(img *image.Image, id image.ShardID) bool {
+	shard, ok := img.Shard(id)
+	if !ok {
+		return false
+	}
+	replica, ours := shard.ReplicaOn(a.shards.b.id())
+	return ours && shard.Lags(replica)
 }
 
 // note takes what img changes into the shards' tasks.

@@ -61,13 +61,21 @@ func (c *condition) update(reason string, after int) (raised, cleared bool) {
 	return true, false
 }
 
+// stopping reports whether the node is shutting down. It then logs no outage: the whole cluster may be shutting down, and
+// otherwise the remaining nodes report it.
+func (h *health) stopping() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.doing == "stopping"
+}
+
 // watchOutage looks for partitions that take no writes, until ctx ends.
 func (s *shards) watchOutage(ctx context.Context) {
 	var unavailable condition
 	for range ticks.Every(ctx, outageInterval) {
 		before, now := s.outage.Load(), s.findOutage()
 		switch raised, cleared := unavailable.update(now.String(), outageChecks); {
-		case raised:
+		case raised && !s.b.health.stopping():
 			s.b.log.Error("shards are unavailable for writes", "why", now.String())
 		case cleared:
 			s.b.log.Info("all shards are available for writes again")
@@ -282,7 +290,7 @@ func (b *Broker) watchQuorum(ctx context.Context) {
 		}
 		previous = reason
 		switch raised, cleared := unavailable.update(reason, quorumChecks); {
-		case raised:
+		case raised && !b.health.stopping():
 			b.log.Warn("no metadata quorum", "why", reason)
 		case cleared:
 			b.log.Info("the metadata quorum is in reach again")

@@ -341,6 +341,9 @@ func (l *Listener) Close(ctx context.Context) error {
 		c.Close(ErrDraining)
 	}
 	<-done
+	if len(conns) == 0 {
+		return nil // nothing was cut
+	}
 	return ctx.Err()
 }
 
