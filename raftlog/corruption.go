@@ -103,6 +103,9 @@ func (l *Log) reportPack(from *packs.Set, sequence uint64, err error) error {
 	return l.ReportCorruption(from.File(sequence), fmt.Errorf("%w: %w", ErrCorrupt, err))
 }
 
+// UID is the identity of the log.
+func (l *Log) UID() UID { return l.cfg.UID }
+
 // Corrupt reports whether this replica has a corrupt file that is not repaired yet.
 func (l *Log) Corrupt() bool { return len(l.opt.Integrity.Of(l.cfg.Dir)) > 0 }
 
@@ -116,17 +119,14 @@ const (
 func (l *Log) watchCorruption() {
 	for delay := firstRepairRetry; l.ctx.Err() == nil; {
 		changed := l.LeaderChanged()
-		for _, c := range l.opt.Integrity.Of(l.cfg.Dir) {
-			if !slices.Contains(l.storedFiles(), nameInGeneration(c.File)) || !strings.HasPrefix(c.File, l.storedPath("")) {
-				l.resolved(c.File) // retention, compaction or a snapshot has replaced it
-			}
-		}
+		l.reconfirm()
 		for _, name := range l.suspects.take() {
-			l.confirm(name)
+			_ = l.confirm(name) // it is recorded
 		}
 		var retry <-chan time.Time
 		if l.Corrupt() {
 			l.repair()
+			l.reconfirm()
 		}
 		if l.Corrupt() {
 			retry, delay = time.After(delay), min(2*delay, lastRepairRetry)
@@ -142,9 +142,21 @@ func (l *Log) watchCorruption() {
 	}
 }
 
+// reconfirm resolves the corrupt files that retention, compaction, a checkpoint or a snapshot has removed.
+func (l *Log) reconfirm() {
+	for _, c := range l.opt.Integrity.Of(l.cfg.Dir) {
+		name := nameInGeneration(c.File)
+		if c.File != l.storedPath(name) || !slices.Contains(l.storedFiles(), name) {
+			l.resolved(c.File)
+		} else if c.Unreplicated != l.loneVoter() {
+			_ = l.confirm(name) // updates the advice in its error
+		}
+	}
+}
+
 // confirm verifies a file and updates its record. It reads both the page cache and the device, because either can be
 // corrupt alone.
-func (l *Log) confirm(name string) {
+func (l *Log) confirm(name string) error {
 	file := l.storedPath(name)
 	err := l.verifyFile(l.cfg.FS, name)
 	if _, cached := l.cfg.FS.(vfs.UncachedFS); cached && err == nil {
@@ -152,6 +164,7 @@ func (l *Log) confirm(name string) {
 	}
 	switch {
 	case l.ctx.Err() != nil:
+		return ErrClosed
 	case err == nil:
 		l.resolved(file)
 	case IsCorrupt(err):
@@ -159,13 +172,14 @@ func (l *Log) confirm(name string) {
 	default:
 		l.logger.Warn("cannot verify a file", "file", file, "err", err)
 	}
+	return err
 }
 
 func (l *Log) recordCorruption(file string, err error, unreplicated bool) {
 	if unreplicated {
 		err = l.opt.Integrity.Advise(err)
 	}
-	if l.opt.Integrity.record(Corruption{Dir: l.cfg.Dir, File: file, Err: err, Unreplicated: unreplicated}) {
+	if l.opt.Integrity.record(Corruption{Dir: l.cfg.Dir, File: file, Err: err, Unreplicated: unreplicated, log: l.cfg.UID}) {
 		l.logger.Error("corrupt file detected", "file", file, "err", err)
 	}
 }

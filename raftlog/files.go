@@ -104,11 +104,11 @@ func (l *Log) openFiles() error {
 	if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil {
 		return err
 	}
-	l.dropGenerationsBut(n)
 	ckpt, err := openCheckpoints(l, n)
 	if err != nil {
 		return err
 	}
+	l.dropGenerationsBut(n) // not before: the number has no checksum, and a wrong one would delete the replica
 	if err := l.reopen(n, ckpt); err != nil {
 		return err
 	}
@@ -264,6 +264,7 @@ func openCheckpoints(l *Log, generation int) (*checkpoint.Store, error) {
 	for n := ckpt.Newest(); n != nil; n = ckpt.Newest() {
 		err := n.Verify()
 		if err == nil {
+			l.opt.Integrity.recovered(len(damage) - 1)
 			return ckpt, nil
 		}
 		damage = append(damage, err)

@@ -16,6 +16,8 @@ type Corruption struct {
 	Err  error  // names the position
 	// Unreplicated says that no other replica exists, so that only an operator can remove the corruption.
 	Unreplicated bool
+
+	log UID
 }
 
 // Integrity tracks the corrupt files of all logs of a node, also while a log is closed for its repair. The zero value
@@ -56,6 +58,13 @@ func (in *Integrity) Forget(dir string) {
 	}
 }
 
+// RecordUnreplicated records that the only replica of a log does not open, and returns cause with Advise's advice.
+func (in *Integrity) RecordUnreplicated(uid UID, dir string, cause error) error {
+	err := in.Advise(cause)
+	in.record(Corruption{Dir: dir, File: dir, Err: err, Unreplicated: true, log: uid})
+	return err
+}
+
 // record adds or updates a file, and reports whether it is new.
 func (in *Integrity) record(c Corruption) bool {
 	in.mu.Lock()
@@ -79,6 +88,12 @@ func (in *Integrity) resolve(file string) bool {
 		in.repaired.Add(1)
 	}
 	return known
+}
+
+// recovered counts corrupt files that were passed over without loss.
+func (in *Integrity) recovered(files int) {
+	in.detected.Add(int64(files))
+	in.repaired.Add(int64(files))
 }
 
 // known reports whether a file, named relative to a generation of the replica in dir, is recorded as corrupt.

@@ -46,6 +46,7 @@ type Log struct {
 	waiters applyWaiters
 
 	leaderChanged notify.Broadcast
+	replacement   chan struct{} // see ReplacementReady
 
 	segmentBytes atomic.Int64 // Options.SegmentBytes, as it is now
 	noReadAhead  atomic.Bool  // Options.NoReadAhead, as it is now
@@ -80,7 +81,7 @@ type view struct {
 // voter has elected itself and applied all its log when Open returns; other replicas find their leader afterwards.
 //
 // Errors: ErrForeign where the directory is another log's or replica's, ErrUnclean where a replica with peers may have
-// lost what it acknowledged, a segment.CorruptError where committed bytes are damaged.
+// lost what it acknowledged, one for which IsCorrupt holds where stored bytes are corrupt (see Repair).
 func Open(cfg Config) (*Log, error) {
 	l, err := prepare(cfg)
 	if err != nil {
@@ -119,7 +120,7 @@ func prepare(cfg Config) (*Log, error) {
 	l.noReadAhead.Store(l.opt.NoReadAhead)
 	l.noDirect.Store(l.opt.NoDirect)
 	l.pullRate.Store(l.opt.SnapshotBytesPerSecond)
-	l.suspects.wake = notify.NewSignal()
+	l.suspects.wake, l.replacement = notify.NewSignal(), make(chan struct{})
 	l.inbox = newInbox(l.opt.OverlapBytes)
 	l.times = newTimes(cfg.Metrics)
 	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes that were written past the page cache.")
@@ -219,6 +220,7 @@ func (l *Log) Close() error {
 		l.inbox.wake.Notify()
 		l.tasks.Wait()
 		l.applier.awaitCheckpoint()
+		l.installReplacement()
 		l.seg().SetCommit(l.applied.Load()) // what is applied is here; a higher index might speak of entries that are not
 		l.closed = l.seg().Close()
 		l.files.Load().close()

@@ -1,8 +1,177 @@
 package raftlog
 
-// repair hands over leadership, so that clients read from a sound replica.
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/duolog/duolog/raftlog/internal/segment"
+)
+
+// A repair never changes the membership, and never deletes a byte before its replacement is verified and durable. So
+// any number of replicas may repair themselves at once. A frame of a segment is patched in place; for anything else
+// the replica replaces all its files by a peer's (replace.go). See docs/decisions/corruption.md.
+
+// repair makes one attempt at the corrupt files of a running replica.
 func (l *Log) repair() {
-	if l.IsLeader() {
-		l.inbox.call(func() { l.host.yieldLeadership("a file is corrupt") })
+	if l.opt.Integrity.InjectedNoRepair {
+		return
 	}
+	l.rewriteCheckpoint()
+	if l.reconfirm(); !l.Corrupt() || l.loneVoter() {
+		return
+	}
+	peers := l.survey()
+	l.yieldToSound(peers)
+	for _, c := range l.opt.Integrity.Of(l.cfg.Dir) {
+		l.patch(c, peers)
+	}
+	if !l.Corrupt() {
+		return
+	}
+	ctx, cancel := context.WithCancel(l.ctx)
+	var yielding sync.WaitGroup
+	yielding.Go(func() { l.avoidLeadership(ctx) })
+	err := l.stageReplacement(peers)
+	cancel()
+	yielding.Wait()
+	if err != nil && l.ctx.Err() == nil {
+		l.logger.Warn("corruption repair failed; retrying", "err", err)
+	}
+}
+
+// yieldLag is how many entries a follower may lack and still take over at once.
+const yieldLag = 100
+
+// yieldToSound hands leadership to a voter that is up to date and not known to be corrupt, if there is one.
+func (l *Log) yieldToSound(peers []*remote) {
+	progress := l.Progress()
+	for _, id := range l.Status().Voters {
+		corrupt := slices.ContainsFunc(peers, func(p *remote) bool { return p.Replica == id && p.Corrupt })
+		p, known := progress[id]
+		responds := p.Active || slices.ContainsFunc(peers, func(p *remote) bool { return p.Replica == id })
+		if !known || id == l.cfg.Replica || corrupt || !responds || p.Match+yieldLag < l.Last() {
+			continue
+		}
+		l.logger.Warn("handing over leadership", "to", uint64(id), "why", "a file is corrupt")
+		ctx, cancel := context.WithTimeout(l.ctx, 2*time.Duration(l.opt.ElectionTicks)*l.opt.Tick)
+		err := l.Transfer(ctx, id)
+		if cancel(); err == nil {
+			return
+		}
+	}
+}
+
+// avoidLeadership hands over whenever this replica wins an election, until ctx ends.
+func (l *Log) avoidLeadership(ctx context.Context) {
+	l.Lead(ctx, func(context.Context, Term) { l.yieldToSound(l.survey()) })
+}
+
+// patch repairs the frames of a segment one by one, as long as that makes progress.
+func (l *Log) patch(c Corruption, peers []*remote) {
+	for done := int64(-1); ; {
+		at, ok := errors.AsType[*segment.CorruptError](c.Err)
+		if !ok || at.Offset <= done {
+			return
+		}
+		if err := l.seg().Patch(at, l.entrySource(peers)); err != nil {
+			l.logger.Info("segment cannot be repaired in place", "file", at.File, "position", at.Offset, "err", err)
+			return
+		}
+		l.logger.Info("segment repaired in place", "file", at.File, "position", at.Offset)
+		done, c.Err = at.Offset, l.confirm(nameInGeneration(c.File))
+	}
+}
+
+// CheckpointRewriter is a Machine that can write its whole state, so that a corrupt checkpoint is repaired without a
+// peer.
+type CheckpointRewriter interface {
+	// AllRecords emits every live record of a state that Freeze has returned.
+	AllRecords(f Frozen, emit func(key, value []byte) error) error
+}
+
+// corruptCheckpoint reports whether a file of a checkpoint is recorded as corrupt.
+func (l *Log) corruptCheckpoint() bool {
+	return slices.ContainsFunc(l.opt.Integrity.Of(l.cfg.Dir), func(c Corruption) bool {
+		return strings.HasPrefix(nameInGeneration(c.File), ckptPrefix)
+	})
+}
+
+func (l *Log) rewriteCheckpoint() {
+	if _, ok := l.cfg.Machine.(CheckpointRewriter); ok && l.corruptCheckpoint() {
+		_ = l.Checkpoint() // a failure stops the replica
+	}
+}
+
+// ErrUnreplicated says that no other node is known from which a log could be repaired.
+var ErrUnreplicated = errors.New("no other node is known")
+
+// Repair repairs the directory of a replica that is not open; cause is the error of Open or Log.Failed, for which
+// IsCorrupt holds. It retries until it succeeds or ctx ends, and returns ErrUnreplicated at once without peers. Open
+// may find further corruption afterwards. Of cfg, the machine is not used.
+func Repair(ctx context.Context, cfg Config, cause error) error {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	l := restorer(cfg)
+	l.ctx = ctx
+	l.pullRate.Store(l.opt.SnapshotBytesPerSecond)
+	file := cfg.Dir
+	if at, ok := errors.AsType[*segment.CorruptError](cause); ok {
+		file = at.File
+	}
+	for delay := firstRepairRetry; ; delay = min(2*delay, lastOfflineRetry) {
+		if len(l.repairPeers()) == 0 {
+			return ErrUnreplicated
+		}
+		l.recordCorruption(file, cause, false)
+		err := l.repairClosed(cause)
+		if err == nil {
+			l.resolved(file)
+			return nil
+		}
+		if ctx.Err() == nil {
+			l.logger.Warn("corruption repair failed; retrying", "file", file, "err", err)
+		}
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+			return fmt.Errorf("%w; repair interrupted: %w", cause, context.Cause(ctx))
+		}
+	}
+}
+
+// lastOfflineRetry is shorter than lastRepairRetry: a closed replica may be missing from a majority.
+const lastOfflineRetry = 5 * time.Second
+
+func (l *Log) repairClosed(cause error) error {
+	if l.opt.Integrity.InjectedNoRepair {
+		return errors.New("repair is disabled")
+	}
+	generation, err := l.readCurrent() // an attempt that failed may have switched it
+	if err != nil {
+		return err
+	}
+	l.files.Store(&files{generation: generation})
+	peers := l.survey()
+	at, inSegment := errors.AsType[*segment.CorruptError](cause)
+	if !inSegment {
+		return l.replaceClosed(peers, true)
+	}
+	notPatched := segment.Patch(l.cfg.FS, l.cfg.UID, at, l.entrySource(peers))
+	if notPatched == nil {
+		l.logger.Info("segment repaired in place", "file", at.File, "position", at.Offset)
+		return nil
+	}
+	// An error that names the directory says that segments are missing, and the newest may be among them.
+	if err := l.replaceClosed(peers, path.Ext(at.File) == ".log"); err != nil {
+		return errors.Join(notPatched, err)
+	}
+	return nil
 }

@@ -98,6 +98,10 @@ func (s *saver) write(m checkpoint.Meta, frozen Frozen) error {
 		}
 	}
 	err := l.ckpt().Write(m, func(emit checkpoint.Emit) error { return frozen.Records(emit) })
+	if all, ok := l.cfg.Machine.(CheckpointRewriter); ok && (IsCorrupt(err) || err == nil && l.corruptCheckpoint()) {
+		l.logger.Warn("rewriting a corrupt checkpoint from memory", "index", m.Index, "err", err)
+		err = l.ckpt().Rewrite(m, func(emit checkpoint.Emit) error { return all.AllRecords(frozen, emit) })
+	}
 	frozen.Release(err == nil)
 	if err != nil {
 		return fmt.Errorf("checkpoint at %d: %w", m.Index, err)

@@ -167,6 +167,7 @@ func (l *Log) tryOffer() (*offer, *checkpoint.Snapshot, error) {
 		o.drop()
 		return nil, c, err
 	}
+	l.guardOffer(o)
 	return o, c, nil
 }
 
@@ -404,6 +405,7 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 		err := l.pullFile(from, leader, dir, f, throttle)
 		if err == nil {
 			err = l.checkPulled(path.Join(dir, f.Name), f.Name)
+			l.reportToSource(leader, err, f.Name)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
@@ -422,6 +424,7 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 	if err != nil {
 		for _, f := range m.Files {
 			if strings.HasPrefix(f.Name, ckptPrefix) { // which one is damaged is not known
+				l.reportToSource(leader, err, f.Name)
 				err = errors.Join(err, l.cfg.FS.Remove(path.Join(dir, f.Name)))
 			}
 		}

@@ -38,6 +38,11 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		return out, nil
 	}
 	got, err := s.l.seg().Entries(lo, hi, maxSize)
+	if errors.Is(err, ErrCorrupt) && lo <= s.l.applied.Load() {
+		// Applied entries are read for followers only. The library asks again, and gets them after the repair.
+		_ = s.l.reportSegment(err)
+		return nil, nil
+	}
 	if err != nil {
 		return nil, s.translate(err)
 	}

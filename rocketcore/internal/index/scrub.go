@@ -1,0 +1,60 @@
+package index
+
+import (
+	"errors"
+
+	"github.com/duolog/duolog/internal/vfs"
+)
+
+// verifyBlocks checks the checksum of every block of a file.
+func verifyBlocks(fs vfs.FS, cfg *Config, n Name) error {
+	f, err := openFile(fs, cfg.Dir, cfg.UID, n, newBlockCache(blockBytes))
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	for i := range f.head.blocks() {
+		if _, err := f.read(i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Scrub reads every sidecar and merged file through fs, and rebuilds those that are corrupt.
+func (s *Set) Scrub(fs vfs.FS) error {
+	names, err := List(s.cfg.FS, s.cfg.Dir)
+	failed := []error{err}
+	for _, n := range names {
+		if !s.inUse(n) {
+			continue
+		}
+		err := verifyBlocks(fs, &s.cfg, n)
+		if IsDamaged(err) {
+			if !s.inUse(n) {
+				continue
+			}
+			err = s.repair(n, err)
+		}
+		if !IsGone(err) {
+			failed = append(failed, err)
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// inUse reports whether readers are directed to a file.
+func (s *Set) inUse(n Name) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n.Level > 0 {
+		return s.merged[n]
+	}
+	st := s.state(n.Number)
+	return st != nil && st.sidecar
+}
+
+// Verify reads a segment's file of keys through fs.
+func (k *KeyFiles) Verify(fs vfs.FS, sequence uint64) error {
+	return verifyBlocks(fs, &k.cfg, KeysName(sequence))
+}
