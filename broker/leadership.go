@@ -7,9 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
 )
 
@@ -102,43 +100,4 @@ func (s *shards) notReported(what string, id image.ShardID, err error) {
 		level = slog.LevelDebug
 	}
 	s.b.log.Log(s.b.ctx, level, what, "shard", id, "err", err)
-}
-
-// reconfigureInterval is the time between two steps of a shard's membership.
-const reconfigureInterval = 500 * time.Millisecond
-
-// reconfigure makes the shard's replicas those that the image names.
-func (l *leadership) reconfigure(ctx context.Context) {
-	for ctx.Err() == nil {
-		img := l.b.meta.Image()
-		changed := l.b.meta.Changed(img.Version())
-		var again <-chan time.Time
-		if shard, ok := img.Shard(l.id); ok && shard.Version != 1 && shard.Settled != shard.Version {
-			if err := l.reconfigureOnce(ctx, shard); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
-				l.b.log.Warn("a shard does not have the replicas yet that it should", "shard", shard.Name, "err", err)
-			}
-			changed, again = nil, time.After(reconfigureInterval)
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-again:
-		}
-	}
-}
-
-func (l *leadership) reconfigureOnce(ctx context.Context, shard *image.Shard) error {
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
-	defer cancel()
-	members := make([]raftlog.Member, len(shard.Replicas))
-	for i, r := range shard.Replicas {
-		members[i] = raftlog.Member{Replica: raftlog.ReplicaID(r.ID), Voter: true}
-	}
-	inEffect, err := l.store.Log().Reconfigure(ctx, members)
-	if err != nil || !inEffect {
-		return err
-	}
-	l.b.log.Info("a shard has the replicas that it should", "shard", shard.Name, "replicas", shard.Replicas)
-	_, err = l.b.meta.Propose(ctx, &controller.SettleReplicas{Shard: shard.ID, Version: shard.Version})
-	return err
 }

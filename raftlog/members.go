@@ -152,7 +152,7 @@ func (a *applier) refuse(change *raftpb.ConfChangeV2) error {
 				return fmt.Errorf("%w: replica %d is a member already", ErrMembership, id)
 			}
 			if id <= a.top {
-				return fmt.Errorf("%w: replica id %d is not new, ids up to %d were used", ErrMembership, id, a.top)
+				return &UsedIDError{Replica: ReplicaID(id), Highest: ReplicaID(a.top)}
 			}
 		case raftpb.ConfChangeAddNode:
 			if !learner {

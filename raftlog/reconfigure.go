@@ -3,6 +3,7 @@ package raftlog
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 )
 
@@ -12,6 +13,28 @@ type Member struct {
 	Voter   bool // else it learns
 }
 
+// UsedIDError says that a replica cannot be added, now or ever: ids are added in ascending order, each once. The caller
+// has to give the replica a new id. It is an ErrMembership.
+type UsedIDError struct{ Replica, Highest ReplicaID }
+
+func (e *UsedIDError) Error() string {
+	return fmt.Sprintf("%v: replica id %d is not new, ids up to %d were used", ErrMembership, e.Replica, e.Highest)
+}
+
+// Unwrap returns ErrMembership.
+func (e *UsedIDError) Unwrap() error { return ErrMembership }
+
+// HasMembers reports whether the membership that this replica has applied is exactly the wanted one.
+func (l *Log) HasMembers(wanted []Member) bool {
+	conf := l.view.Load().conf
+	return len(conf.Voters)+len(conf.Learners) == len(wanted) && !slices.ContainsFunc(wanted, func(w Member) bool {
+		if w.Voter {
+			return !slices.Contains(conf.Voters, uint64(w.Replica))
+		}
+		return !slices.Contains(conf.Learners, uint64(w.Replica))
+	})
+}
+
 // promoteLag is how many entries a learner may be behind and still become a voter: the rest comes while it votes.
 const promoteLag = 1000
 
@@ -19,20 +42,24 @@ const promoteLag = 1000
 // This replica must lead.
 //
 // New replicas come first, learn, and vote when they have caught up. Only then the surplus ones are removed, so that there are never fewer
-// copies than before. The leader does not remove itself: it hands over, and its successor takes that step.
+// copies than before. The leader does not remove itself: it hands over, and its successor takes that step. A step
+// that would leave the log without a reachable majority waits.
 func (l *Log) Reconfigure(ctx context.Context, wanted []Member) (inEffect bool, err error) {
 	s := l.Status()
 	if !s.Serving {
 		return false, &NotLeaderError{Leader: s.Leader}
 	}
-	complete, err := l.addMissing(ctx, &s, wanted)
+	progress := l.Progress()
+	complete, err := l.addMissing(ctx, &s, progress, wanted)
 	if err != nil || !complete {
 		return false, err
 	}
-	surplus, demote := s.surplus(wanted)
+	surplus, demote := s.surplus(progress, wanted)
 	switch {
 	case surplus == 0:
 		return true, nil
+	case !s.majorityWithout(progress, surplus):
+		return false, nil
 	case surplus == s.Replica:
 		return false, l.Transfer(ctx, 0)
 	case demote:
@@ -42,8 +69,8 @@ func (l *Log) Reconfigure(ctx context.Context, wanted []Member) (inEffect bool, 
 }
 
 // addMissing makes the next step towards the members that are wanted, and says whether all of them are there and vote if they should.
-func (l *Log) addMissing(ctx context.Context, s *Status, wanted []Member) (complete bool, err error) {
-	progress, complete := l.Progress(), true
+func (l *Log) addMissing(ctx context.Context, s *Status, progress map[ReplicaID]Progress, wanted []Member) (complete bool, err error) {
+	complete = true
 	ordered := slices.SortedFunc(slices.Values(wanted), func(a, b Member) int { return cmp.Compare(a.Replica, b.Replica) }) // ids rise
 	for _, w := range ordered {
 		votes, learns := slices.Contains(s.Voters, w.Replica), slices.Contains(s.Learners, w.Replica)
@@ -59,21 +86,31 @@ func (l *Log) addMissing(ctx context.Context, s *Status, wanted []Member) (compl
 	return complete, nil
 }
 
-// surplus is the replica that is to go next, or to vote no longer, 0 if there is none. This one comes last.
-func (s *Status) surplus(wanted []Member) (id ReplicaID, demote bool) {
+// surplus is the replica to remove or demote next, 0 if there is none. Unreachable replicas come first, and this one
+// comes last.
+func (s *Status) surplus(progress map[ReplicaID]Progress, wanted []Member) (id ReplicaID, demote bool) {
 	for _, has := range slices.Concat(s.Voters, s.Learners) {
-		stays := slices.ContainsFunc(wanted, func(w Member) bool { return w.Replica == has })
-		if !stays && (id == 0 || id == s.Replica) {
-			id = has
+		i := slices.IndexFunc(wanted, func(w Member) bool { return w.Replica == has })
+		if i >= 0 && (wanted[i].Voter || !slices.Contains(s.Voters, has)) {
+			continue
 		}
-	}
-	if id != 0 {
-		return id, false
-	}
-	for _, w := range wanted {
-		if !w.Voter && slices.Contains(s.Voters, w.Replica) {
-			id, demote = w.Replica, true
+		if id == 0 || id == s.Replica || has != s.Replica && !progress[has].Active {
+			id, demote = has, i >= 0
 		}
 	}
 	return id, demote
+}
+
+// majorityWithout reports whether most of the voters would be reachable without one replica.
+func (s *Status) majorityWithout(progress map[ReplicaID]Progress, gone ReplicaID) bool {
+	voters, reachable := 0, 0
+	for _, id := range s.Voters {
+		if id == gone {
+			continue
+		}
+		if voters++; id == s.Replica || progress[id].Active {
+			reachable++
+		}
+	}
+	return reachable > voters/2
 }

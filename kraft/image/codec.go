@@ -35,6 +35,7 @@ const (
 	settledVersion  = 2 // of a shard: Settled follows
 	movingVersion   = 3 // of a shard: Settled, Retiring and Before follow
 	behindVersion   = 4 // of a shard: these and Behind follow
+	pinnedVersion   = 5 // of a shard: the same, and it is Pinned
 	floorVersion    = 2 // of a cluster: EpochFloor follows
 	signerVersion   = 2 // of a user: Password follows
 	disabledVersion = 3 // of a user who is disabled: Password follows, also if it is empty
@@ -55,6 +56,9 @@ func versionOf(r Record) uint64 {
 			return signerVersion
 		}
 	case *Shard:
+		if r.Pinned {
+			return pinnedVersion
+		}
 		if len(r.Behind) > 0 {
 			return behindVersion
 		}
@@ -244,7 +248,7 @@ func DecodeRecord(key, value []byte) (Record, error) {
 	case KindCluster:
 		newest = floorVersion
 	case KindShard:
-		newest = behindVersion
+		newest = pinnedVersion
 	case KindNode:
 		newest = drainedVersion
 	case KindUser:
@@ -354,7 +358,7 @@ func decodeShard(id ShardID, r *enc.Reader) *Shard {
 
 // decodeMove reads what newer versions have behind a shard's fields.
 func decodeMove(s *Shard, version uint64, r *enc.Reader) {
-	s.Settled = r.Uint(math.MaxUint64)
+	s.Settled, s.Pinned = r.Uint(math.MaxUint64), version == pinnedVersion
 	if version < movingVersion {
 		return
 	}

@@ -133,6 +133,9 @@ func describeShard(s *Shard) string {
 	if len(s.Behind) > 0 {
 		fmt.Fprintf(&b, " behind=%v", s.Behind)
 	}
+	if s.Pinned {
+		b.WriteString(" pinned")
+	}
 	return b.String()
 }
 

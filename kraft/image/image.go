@@ -136,6 +136,15 @@ func (i *Image) TopicConfig(topic, config string) (string, bool) {
 // Node finds a registered node.
 func (i *Image) Node(id NodeID) (*Node, bool) { return i.nodes.Get(ordered.Int(id)) }
 
+// Removed reports whether a node is neither registered nor a member of the metadata quorum.
+func (i *Image) Removed(id NodeID) bool {
+	if _, registered := i.Node(id); registered || i.quorum == nil {
+		return false
+	}
+	_, member := i.quorum.Member(id)
+	return !member
+}
+
 // Nodes yields every registered node, fenced ones too, by id.
 func (i *Image) Nodes() iter.Seq[*Node] { return i.nodes.Values() }
 

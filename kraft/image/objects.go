@@ -66,9 +66,13 @@ type Node struct {
 	Registered int64  // log time of this incarnation's registration, ms
 	Rack       string // where it stands, for consumers that read nearby; "" if that was not said
 	Role       Role
-	// Drained nodes have lost the last shard that they were to lead because somebody moved it away: they get no other by themselves.
+	// Drained nodes are being decommissioned: their replicas are moved away, and they receive no new ones. Below feature
+	// level 9 the flag marks a node whose last preferred leadership an operator has moved away.
 	Drained bool
 }
+
+// TakesReplicas reports whether replicas may be placed on the node.
+func (n *Node) TakesReplicas() bool { return !n.Drained && n.Role != ControllerRole }
 
 // Listener is an address at which a node is reached, as it is advertised.
 type Listener struct {
@@ -156,7 +160,12 @@ type Shard struct {
 	// Behind are the raft ids of desired replicas that lack what is committed, as the leader told last: all others are in sync, as
 	// long as their nodes live.
 	Behind []uint64
+	// Pinned shards were assigned to their nodes by an operator. The balancer does not move them.
+	Pinned bool
 }
+
+// Moving reports whether the shard's raft configuration has yet to reach the desired replicas.
+func (s *Shard) Moving() bool { return s.Version > max(s.Settled, 1) }
 
 // Replica is a copy of a shard on a node. ID is its raft id.
 type Replica struct {

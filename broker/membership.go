@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/raftlog"
+)
+
+// reconfigureInterval is the time between two comparisons of a shard's raft configuration with the image.
+const reconfigureInterval = 500 * time.Millisecond
+
+// reconfigure makes the shard's raft configuration converge on the replicas in the image. It compares the two even
+// after the shard has settled, because a change with an unknown outcome can still take effect then.
+func (l *leadership) reconfigure(ctx context.Context) {
+	for ctx.Err() == nil {
+		img := l.b.meta.Image()
+		changed := l.b.meta.Changed(img.Version())
+		if shard, ok := img.Shard(l.id); ok && (shard.Moving() || !l.store.Log().HasMembers(members(shard))) {
+			if err := l.reconfigureOnce(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
+				l.notReported("shard membership change failed; retrying", l.id, err)
+			}
+			changed = nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-time.After(reconfigureInterval):
+		}
+	}
+}
+
+func members(shard *image.Shard) []raftlog.Member {
+	all := make([]raftlog.Member, len(shard.Replicas))
+	for i, r := range shard.Replicas {
+		all[i] = raftlog.Member{Replica: raftlog.ReplicaID(r.ID), Voter: true}
+	}
+	return all
+}
+
+// reconfigureOnce takes one step. Both barriers are needed: a stale image would undo a newer move, and a deposed leader
+// would settle the shard on a stale configuration, after which nodes delete replicas that still vote.
+func (l *leadership) reconfigureOnce(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout+transferTimeout)
+	defer cancel()
+	if err := l.b.meta.Barrier(ctx); err != nil {
+		return err
+	}
+	shard, _ := l.b.meta.Image().Shard(l.id) // shards are never deleted
+	if err := l.store.Barrier(ctx); err != nil {
+		return err
+	}
+	inEffect, err := l.store.Log().Reconfigure(ctx, members(shard))
+	if used, ok := errors.AsType[*raftlog.UsedIDError](err); ok {
+		return l.reissue(ctx, shard, uint64(used.Replica))
+	}
+	if err != nil || !inEffect || !shard.Moving() {
+		return err
+	}
+	l.b.log.Info("shard membership change complete", "shard", shard.Name, "nodes", shard.Nodes())
+	_, err = l.b.meta.Propose(ctx, &controller.SettleReplicas{Shard: shard.ID, Version: shard.Version})
+	return err
+}
+
+// reissue gives a new id to a replica that was taken back after the log had removed or skipped its id. The replica is
+// no member, so discarding its data cannot affect a majority.
+func (l *leadership) reissue(ctx context.Context, shard *image.Shard, id uint64) error {
+	for _, r := range shard.Replicas {
+		if r.ID == id {
+			l.b.log.Info("replica has left its shard; recreating it with a new id", "shard", shard.Name, "node", r.Node)
+			_, err := l.b.meta.Propose(ctx, &controller.RenewReplica{Shard: shard.ID, Node: r.Node, Replica: id})
+			return err
+		}
+	}
+	return nil
+}
