@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -129,24 +129,31 @@ func (q *Quorum) mergeRejoining() {
 	}
 }
 
-// SetVoter makes a node a voter of the metadata quorum, or one that follows.
+// SetVoter makes a node a voter of the metadata quorum, or an observer. It succeeds if the node has that role already,
+// because a drain or a removal may have handed a vote over.
 func (c Cluster) SetVoter(ctx context.Context, id int32, voter bool) error {
 	if voter {
 		r := kmsg.NewPtrAddRaftVoterRequest()
 		r.VoterID = id
-		answer, err := r.RequestWith(ctx, c)
-		if err != nil {
+		resp, err := r.RequestWith(ctx, c)
+		if err != nil || resp.ErrorCode == kerr.DuplicateVoter.Code {
 			return err
 		}
-		return refusedCode(answer.ErrorCode, answer.ErrorMessage)
+		return refusedCode(resp.ErrorCode, resp.ErrorMessage)
 	}
 	r := kmsg.NewPtrRemoveRaftVoterRequest()
 	r.VoterID = id
-	answer, err := r.RequestWith(ctx, c)
+	resp, err := r.RequestWith(ctx, c)
 	if err != nil {
 		return err
 	}
-	return refusedCode(answer.ErrorCode, answer.ErrorMessage)
+	if resp.ErrorCode == kerr.VoterNotFound.Code {
+		q, _ := c.quorum(ctx) // without it, the rejection stands
+		if slices.ContainsFunc(slices.Concat(q.Voters, q.Observers), func(n QuorumNode) bool { return n.ID == id }) {
+			return nil
+		}
+	}
+	return refusedCode(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // Nodes lists the nodes of the cluster, hidden ones and controllers too.
@@ -200,148 +207,4 @@ func (c Cluster) RemoveNode(ctx context.Context, id int32) error {
 		return err
 	}
 	return refusedCode(answer.ErrorCode, answer.ErrorMessage)
-}
-
-// ErrNowhereToGo says that no other node could take a replica.
-var ErrNowhereToGo = errors.New("there is no other node that could take its replicas")
-
-// Drain asks for the replicas of a node to go to others, and returns of how many partitions it had one. What is on its way
-// is told by Moving.
-func (c Cluster) Drain(ctx context.Context, id int32) (partitions int, err error) {
-	// The node that answers may have just started, and not know yet what it missed. Now it waits for that.
-	if _, err := c.moving(ctx); err != nil {
-		return 0, err
-	}
-	if err := c.completeOffsetsTopic(ctx); err != nil {
-		return 0, err
-	}
-	all := kmsg.NewPtrMetadataRequest()
-	known, err := all.RequestWith(ctx, c)
-	if err != nil {
-		return 0, err
-	}
-	var nodes []int32
-	for _, b := range known.Brokers {
-		if b.NodeID != id {
-			nodes = append(nodes, b.NodeID)
-		}
-	}
-	slices.Sort(nodes)
-	var moves reassignment
-	for _, t := range known.Topics {
-		if t.Topic == nil {
-			continue
-		}
-		for _, p := range t.Partitions {
-			replicas, err := without(p.Replicas, id, nodes)
-			if err != nil {
-				return 0, err
-			}
-			if replicas != nil {
-				moves.add(*t.Topic, p.Partition, replicas)
-			}
-		}
-	}
-	return moves.partitions, c.reassign(ctx, &moves)
-}
-
-// completeOffsetsTopic has the node give __consumer_offsets a partition on every shard, which it does when it is asked for that topic. So a
-// shard without other partitions moves, too: a node that has just joined leads one, and others can't do without it.
-func (c Cluster) completeOffsetsTopic(ctx context.Context) error {
-	ask := kmsg.NewPtrMetadataRequest()
-	topic := kmsg.NewMetadataRequestTopic()
-	topic.Topic = kmsg.StringPtr("__consumer_offsets")
-	ask.Topics = append(ask.Topics, topic)
-	_, err := ask.RequestWith(ctx, c)
-	return err
-}
-
-// without gives a node's place among replicas to another one: always the same for the same replicas, because partitions of one
-// shard move together. Nil: it has none.
-func without(replicas []int32, gone int32, nodes []int32) ([]int32, error) {
-	at := slices.Index(replicas, gone)
-	if at < 0 {
-		return nil, nil
-	}
-	for _, n := range nodes {
-		if !slices.Contains(replicas, n) {
-			next := slices.Clone(replicas)
-			next[at] = n
-			return next, nil
-		}
-	}
-	return nil, ErrNowhereToGo
-}
-
-// Moving is the number of partitions whose replicas are on their way.
-func (c Cluster) Moving(ctx context.Context) (n int, err error) {
-	topics, err := c.moving(ctx)
-	for _, t := range topics {
-		n += len(t.Partitions)
-	}
-	return n, err
-}
-
-func (c Cluster) moving(ctx context.Context) ([]kmsg.ListPartitionReassignmentsResponseTopic, error) {
-	answer, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	return answer.Topics, refusedCode(answer.ErrorCode, answer.ErrorMessage)
-}
-
-// CallBack has the replicas stay that are leaving a node, and returns of how many partitions there were some.
-func (c Cluster) CallBack(ctx context.Context, id int32) (partitions int, err error) {
-	topics, err := c.moving(ctx)
-	if err != nil {
-		return 0, err
-	}
-	var moves reassignment
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if slices.Contains(p.RemovingReplicas, id) {
-				moves.add(t.Topic, p.Partition, nil)
-			}
-		}
-	}
-	return moves.partitions, c.reassign(ctx, &moves)
-}
-
-// reassignment collects where replicas are to go.
-type reassignment struct {
-	topics     []kmsg.AlterPartitionAssignmentsRequestTopic
-	partitions int
-}
-
-// add names a partition's replicas; nil: those that it had before what is under way. Partitions of a topic come one after the other.
-func (r *reassignment) add(topic string, partition int32, replicas []int32) {
-	if last := len(r.topics) - 1; last < 0 || r.topics[last].Topic != topic {
-		r.topics = append(r.topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic})
-	}
-	t := &r.topics[len(r.topics)-1]
-	t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: partition, Replicas: replicas})
-	r.partitions++
-}
-
-func (c Cluster) reassign(ctx context.Context, moves *reassignment) error {
-	if moves.partitions == 0 {
-		return nil
-	}
-	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	r.TimeoutMillis, r.Topics = int32(changeTimeout.Milliseconds()), moves.topics
-	answer, err := r.RequestWith(ctx, c)
-	if err == nil {
-		err = refusedCode(answer.ErrorCode, answer.ErrorMessage)
-	}
-	if err != nil {
-		return err
-	}
-	for _, t := range answer.Topics {
-		for _, p := range t.Partitions {
-			if err := refusedCode(p.ErrorCode, p.ErrorMessage); err != nil {
-				return fmt.Errorf("partition %d of %s: %w", p.Partition, t.Topic, err)
-			}
-		}
-	}
-	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // movesTimeout bounds addMoves, whose requests wait for the metadata quorum.
@@ -30,7 +32,7 @@ func (c *Client) addMoves(ctx context.Context, topics ...Topic) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, movesTimeout)
 	defer cancel()
-	moving, err := c.moving(ctx)
+	moving, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c.Cluster)
 	if err != nil {
 		return
 	}
@@ -38,7 +40,7 @@ func (c *Client) addMoves(ctx context.Context, topics ...Topic) {
 	if err != nil {
 		return
 	}
-	for _, t := range moving {
+	for _, t := range moving.Topics {
 		for _, move := range t.Partitions {
 			p := candidates[key{t.Topic, move.Partition}]
 			if p == nil {

@@ -43,7 +43,9 @@ type Partition struct {
 }
 
 // TakesWrites says that enough replicas are in sync for what is written to be acknowledged.
-func (p *Partition) TakesWrites() bool { return len(p.InSync) > len(p.Replicas)/2 || p.movingWithMajority }
+func (p *Partition) TakesWrites() bool {
+	return len(p.InSync) > len(p.Replicas)/2 || p.movingWithMajority
+}
 
 // NewTopic says what to create.
 type NewTopic struct {

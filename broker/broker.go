@@ -55,6 +55,7 @@ type Broker struct {
 	fronts    *fronts
 
 	metadata current[kraft.Node] // meta, for other nodes' requests, which come before it is there
+	serving  current[fronts]     // fronts, likewise
 
 	mu             sync.Mutex // guards the rest of this part
 	shardListeners []*boundListener
@@ -153,7 +154,7 @@ func (b *Broker) open(ctx context.Context) error {
 		b.run(b.watchQuorum)
 	}
 	b.health.say("opening the metadata log")
-	meta, err := kraft.Open(ctx, b.quorum())
+	meta, err := kraft.Open(ctx, b.withPlacement(b.quorum()))
 	if err != nil {
 		return b.oldDirectory(err)
 	}

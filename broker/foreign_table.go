@@ -63,10 +63,6 @@ var foreign = []ForeignSection{
 		Unless: isCopied(2), Answer: Warned,
 		Doc: "A record is acknowledged when a majority of its shard's replicas has it: one where a node is alone, two of three in a cluster.",
 	}, {
-		Names:  "default.replication.factor",
-		Unless: isCopied(3), Answer: Warned,
-		Doc: "Every partition has three replicas in a cluster of three nodes or more, and one where a node is alone (controller.quorum.voters).",
-	}, {
 		Names:  "unclean.leader.election.enable",
 		Unless: isOneOf("false"), Answer: Warned,
 		Doc: "A leader is elected by a majority of the replicas and has all that was acknowledged; without a majority there is none.",

@@ -55,7 +55,7 @@ func (o Options) rocket() rocketcompat.Options {
 func (b *Broker) kafkaOptions(clients *clientLists, leaders *leader.Services) kafkacompat.Options {
 	o := b.now().kafka()
 	o.Settings, o.Nodes, o.Lending, o.Leaders, o.Logger, o.Metrics = b.settings, clients.nodes, clients.rocket, leaders, b.log, b.metrics
-	o.Authorizer, o.Quotas = b.authorizer, &b.quotas
+	o.Authorizer, o.Quotas, o.Placement = b.authorizer, &b.quotas, b.meta
 	for _, l := range b.opts.Listeners {
 		if login, ok := o.Logins[l.Name]; ok {
 			login.Tokens = b.checker(b.opts.loginsOf(l).Tokens)
@@ -111,7 +111,9 @@ func newFronts(b *Broker) (*fronts, error) {
 	calls := grpcapi.NewServer(rocket, grpcapi.Options{
 		MaxRequestBytes: b.opts.MaxMessageBytes + aroundMessage, IdleTimeout: endless(b.opts.RocketMQIdle), Logger: b.log, Metrics: b.metrics,
 	})
-	return &fronts{kafka: kafka.Serve, remoting: server.Serve, groups: kafka, rocket: rocket, grpc: calls, clients: clients, leaders: leaders}, nil
+	f := &fronts{kafka: kafka.Serve, remoting: server.Serve, groups: kafka, rocket: rocket, grpc: calls, clients: clients, leaders: leaders}
+	b.serving.Store(f)
+	return f, nil
 }
 
 // kafkaOrTools serves a connection to a listener for Kafka's clients, by which our own tools may come for what only RocketMQ's protocol has. Where clients

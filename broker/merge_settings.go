@@ -62,7 +62,7 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 	if err != nil {
 		return o, err
 	}
-	o.Notes = append(append(o.Notes, notes...), o.clearPasswords()...)
+	o.Notes = slices.Concat(o.Notes, notes, o.clearPasswords(), o.unmetReplicationFactor(given))
 	if place := o.Given["log.retention.ms"]; place != "" && o.RetentionTime == 0 && !o.KeepAll { // Kafka refuses it
 		o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("the retention is 0, %s: records are deleted soon after they were stored; -1 keeps them for ever", place)})
 	}

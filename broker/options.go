@@ -129,6 +129,10 @@ type Options struct {
 	HashInterval      int   // entries of a shard between two comparisons of its replicas' state. Default 4096
 	// ShardsPerNode is how many shards each node leads, the same on all. Default 1.
 	ShardsPerNode int
+	// ReplicationFactor is the number of replicas of a shard once there are as many nodes: 3, the default, or 5.
+	ReplicationFactor int
+	NoBalancer        bool          // do not move shards to improve the balance
+	BalancerInterval  time.Duration // for which the cluster must be stable before each such move. Default 5 s
 	// MoveBytesPerSecond bounds how fast a replica that is new to this node is copied from the others. Default 64 MiB/s.
 	MoveBytesPerSecond int64
 	KeepLeaders        bool                     // don't give shards back to their preferred leaders
@@ -256,6 +260,7 @@ func (o Options) withDefaults() Options {
 	o.MaxMessageBytes = cmp.Or(o.MaxMessageBytes, 4<<20)
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, 256<<20)
 	o.ShardsPerNode = cmp.Or(o.ShardsPerNode, 1)
+	o.ReplicationFactor, o.BalancerInterval = cmp.Or(o.ReplicationFactor, 3), cmp.Or(o.BalancerInterval, defaultBalancerInterval)
 	o.MoveBytesPerSecond = cmp.Or(o.MoveBytesPerSecond, 64<<20)
 	o.DiskWatermark = cmp.Or(o.DiskWatermark, 95)
 	o.MetricsTopics = cmp.Or(o.MetricsTopics, 1000)

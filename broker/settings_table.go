@@ -384,6 +384,18 @@ var sections = []Section{
 		Name: "shards.per.node", Static: true, Least: 1, Most: 64, field: number[int](func(o *Options) *int { return &o.ShardsPerNode }),
 		Doc: "How many shards each node leads: commitlogs that are written in parallel. It must be the same on all nodes and can be raised with a restart; new topics use the new shards.",
 	}, {
+		Name: "shard.replication.factor", Least: 3, Most: 5, field: replicationField{},
+		Doc: "The number of replicas of each shard once the cluster has as many nodes: 3 or 5. Raising it adds replicas to existing shards; " +
+			"lowering it removes replicas only when a drain leaves too few nodes. Set it the same on all nodes.",
+		Aliases: []Alias{{Name: kafkaReplicationFactor, read: readReplicationFactor}},
+	}, {
+		Name: "balancer.enable", field: denial(func(o *Options) *bool { return &o.NoBalancer }),
+		Doc: "Move shards, one at a time, to spread them over the racks and to even out replicas and preferred leaders. Set it the same on all nodes.",
+	}, {
+		Name: "balancer.interval.ms", Unit: "ms", Least: 1, Most: maxSetting,
+		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.BalancerInterval }},
+		Doc:   "How long all nodes must be up and all replicas in sync before each move of the balancer.",
+	}, {
 		Name: "follower.replication.throttled.rate", Unit: "bytes", Least: 1, Most: math.MaxInt64,
 		field:   number[int64](func(o *Options) *int64 { return &o.MoveBytesPerSecond }),
 		Doc:     "The maximum rate, for each shard, at which replicas are copied to this node when they move or were lost.",

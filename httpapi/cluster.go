@@ -8,6 +8,7 @@ import (
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
 )
 
 type cluster struct {
@@ -17,6 +18,8 @@ type cluster struct {
 	Shards       []shard      `json:"shards"`
 	Quorum       admin.Quorum `json:"quorum"`
 	Moving       int          `json:"moving"`
+	// Placement is absent while the metadata quorum has no leader.
+	Placement *placement.Report `json:"placement,omitempty"`
 }
 
 type node struct {
@@ -63,6 +66,9 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 	}
 	if out.Quorum, err = k.Quorum(c.ctx); len(out.Quorum.Voters) > 0 {
 		err = nil // the result shows that there is no leader
+	}
+	if err == nil && out.Quorum.Leader >= 0 {
+		out.Placement, _ = k.Placement(c.ctx, false) // the rest is of use without it
 	}
 	return out, err
 }
@@ -132,14 +138,12 @@ type moved struct {
 }
 
 func drainNode(c *call, k *admin.Client, in ofNode) (out moved, err error) {
-	if out.Partitions, err = k.Drain(c.ctx, in.Node); err != nil {
-		return out, err
-	}
-	return out, c.checkNode(in.Node)
+	out.Partitions, err = k.Drain(c.ctx, in.Node)
+	return out, err
 }
 
 func cancelDrain(c *call, k *admin.Client, in ofNode) (moved, error) {
-	n, err := k.CallBack(c.ctx, in.Node)
+	n, err := k.CancelDrain(c.ctx, in.Node)
 	return moved{n}, err
 }
 

@@ -87,7 +87,7 @@ paths:
     post:
       operationId: drainNode
       tags: [cluster]
-      summary: Move a node's replicas to other nodes
+      summary: Move a node's replicas and its vote to other nodes
       parameters:
         - {name: node, in: path, required: true, schema: {type: integer}}
       responses:
@@ -1068,6 +1068,53 @@ components:
         shards: {type: array, items: {$ref: "#/components/schemas/Shard"}}
         quorum: {$ref: "#/components/schemas/Quorum"}
         moving: {type: integer, description: Partitions whose replicas are moving}
+        placement: {$ref: "#/components/schemas/Placement"}
+    Placement:
+      type: object
+      description: Absent while the metadata quorum has no leader
+      required: [balancer, paused, nodes, shards, moves, replicaSkew, leaderSkew]
+      properties:
+        balancer: {type: boolean, description: Whether the moves are made automatically}
+        paused: {type: string, description: Why no balancing move can start now. Empty if one can}
+        nodes: {type: array, items: {$ref: "#/components/schemas/NodePlacement"}}
+        shards: {type: array, items: {$ref: "#/components/schemas/ShardPlacement"}}
+        moves: {type: array, items: {$ref: "#/components/schemas/ShardMove"}, description: The first 200 planned moves}
+        replicaSkew: {type: integer, description: Replicas on the most loaded node minus those on the least loaded}
+        leaderSkew: {type: integer, description: The same for preferred leaders}
+    NodePlacement:
+      type: object
+      required: [id, rack, replicas, leaders, bytes, drained, canStop]
+      properties:
+        id: {type: integer}
+        rack: {type: string}
+        replicas: {type: integer}
+        leaders: {type: integer, description: Shards of which it is the preferred leader}
+        bytes: {type: integer, format: int64}
+        drained: {type: boolean}
+        canStop: {type: boolean, description: The drain is complete}
+        waiting: {type: string, description: What the drain is waiting for}
+        blocked: {type: boolean, description: The drain needs the operator}
+    ShardPlacement:
+      type: object
+      required: [name, replicas, leaving, partitions, bytes, moving, pinned, rackViolation]
+      properties:
+        name: {type: string}
+        replicas: {type: array, items: {type: integer}}
+        leaving: {type: array, items: {type: integer}, description: Nodes that keep a replica until the move is complete}
+        partitions: {type: integer}
+        bytes: {type: integer, format: int64}
+        moving: {type: boolean}
+        pinned: {type: boolean, description: Assigned explicitly; the balancer does not move it}
+        rackViolation: {type: boolean}
+    ShardMove:
+      type: object
+      required: [shard, from, to, reason, bytes]
+      properties:
+        shard: {type: string, description: Empty for a new shard}
+        from: {type: array, items: {type: integer}}
+        to: {type: array, items: {type: integer}}
+        reason: {type: string, enum: [create, evacuate, replicate, racks, replicas, leaders]}
+        bytes: {type: integer, format: int64, description: To be copied}
     Shard:
       type: object
       required: [name, leader, replicas, inSync, partitions]

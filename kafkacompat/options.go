@@ -38,6 +38,8 @@ type Options struct {
 	Transactions txn.Options // of transaction coordinators
 	// Leaders brings requests about a shard to the node that leads it; nil: this one is alone. Configure does not change it.
 	Leaders *leader.Services
+	// Placement serves the placement requests of duolog's own tools; nil: they are ignored.
+	Placement Placement
 
 	// DelayLevels are what the header DELAY of a record refers to. Default message.DefaultDelayLevels.
 	DelayLevels message.DelayLevels

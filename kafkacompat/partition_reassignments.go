@@ -27,6 +27,12 @@ func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 		img := f.node.Image()
 		resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 		resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 1))*time.Millisecond)
+		defer cancel()
+		if served, err := f.servePlacement(ctx, &req.UnknownTags, &resp.UnknownTags, true); served {
+			resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+			return resp, nil
+		}
 		moves := moves{}
 		for i := range req.Topics {
 			topic, unknown := f.topicNamed(img, req.Topics[i].Topic)
@@ -36,8 +42,6 @@ func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 				}
 			}
 		}
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 1))*time.Millisecond)
-		defer cancel()
 		moves.begin(ctx, f.node, img)
 		for i := range req.Topics {
 			out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
@@ -80,11 +84,12 @@ func (m moves) add(shard image.ShardID, nodes []int32) {
 	}
 }
 
-// begin has the shards move that are not there yet.
+// begin has the shards move that are not there yet. Those that are there are pinned as well, or the balancer would
+// move them to make up for the others.
 func (m moves) begin(ctx context.Context, node Node, img *image.Image) {
 	for id, move := range m {
 		shard, ok := img.Shard(id)
-		if !ok || move.err != nil || slices.Equal(nodesOf(shard), move.nodes) {
+		if !ok || move.err != nil || slices.Equal(nodesOf(shard), move.nodes) && (shard.Pinned || !controller.Balances(img)) {
 			continue
 		}
 		nodes := make([]image.NodeID, len(move.nodes))
@@ -157,8 +162,12 @@ func (f *Front) listPartitionReassignments(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 1))*time.Millisecond)
 		defer cancel()
-		if err := f.node.Barrier(ctx); err != nil {
-			resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+		resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+		served, err := f.servePlacement(ctx, &req.UnknownTags, &resp.UnknownTags, false)
+		if !served {
+			err = f.node.Barrier(ctx)
+		}
+		if served || err != nil {
 			resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
 			return resp, nil
 		}

@@ -3,6 +3,7 @@ package kraft
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -27,6 +28,7 @@ const (
 	askBeat    = 2
 	askQuorum  = 3
 	askLevel   = 4
+	askUsage   = 5
 )
 
 // How the leader answers a proposal; the first byte of an answer.
@@ -51,6 +53,8 @@ func (n *Node) answer(ctx context.Context, body []byte) ([]byte, error) {
 		return q.encode(), nil
 	case askLevel:
 		return n.ownLevel(), nil
+	case askUsage:
+		return json.Marshal(n.cfg.Usage())
 	default:
 		return nil, fmt.Errorf("request %d is unknown to this version", body[0])
 	}

@@ -57,10 +57,11 @@ const tendInterval = 500 * time.Millisecond
 
 // tend gives the metadata log the members that the image names, and nodes what they lack, while this node leads the quorum.
 func (n *Node) tend(ctx context.Context) {
+	var b balancer
 	for ctx.Err() == nil {
 		once, cancel := context.WithTimeout(ctx, forwardTimeout)
-		if err := n.tendOnce(once); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
-			n.cfg.Logger.Warn("the metadata quorum does not have the members that it should", "err", err)
+		if err := n.tendOnce(once, &b); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
+			n.cfg.Logger.Warn("cluster reconciliation failed; retrying", "err", err)
 		}
 		cancel()
 		select {
@@ -70,7 +71,7 @@ func (n *Node) tend(ctx context.Context) {
 	}
 }
 
-func (n *Node) tendOnce(ctx context.Context) error {
+func (n *Node) tendOnce(ctx context.Context, b *balancer) error {
 	q, known := n.Image().Quorum()
 	if !known {
 		_, err := n.Propose(ctx, &controller.FoundQuorum{Members: n.founders()})
@@ -80,10 +81,9 @@ func (n *Node) tendOnce(ctx context.Context) error {
 	for i, m := range q.Members {
 		members[i] = raftlog.Member{Replica: raftlog.ReplicaID(m.Replica), Voter: m.Voter}
 	}
-	if _, err := n.log.Reconfigure(ctx, members); err != nil {
-		return err
-	}
-	return errors.Join(n.raiseLevel(ctx), n.provide(ctx))
+	// A step of the quorum's membership that fails must not hold up the shards.
+	_, err := n.log.Reconfigure(ctx, members)
+	return errors.Join(err, n.raiseLevel(ctx), n.provide(ctx), n.balance(ctx, b))
 }
 
 // founders are the first members of the quorum.

@@ -1,18 +1,19 @@
 package kraft
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
 	"github.com/duolog/duolog/raftlog"
 )
 
@@ -164,29 +165,17 @@ func (n *Node) bootstrap(ctx context.Context) error {
 		_, err := n.Propose(ctx, cmd) // provide makes the shards
 		return err
 	}
-	nodes := []image.NodeID{n.cfg.NodeID}
-	if founders := n.Identity().Founders; len(founders) > 0 {
-		nodes = nil
-		for _, f := range founders {
-			nodes = append(nodes, f.Node)
-		}
+	// The founders' racks are not known yet. Where that matters, with five founders, the balancer corrects it.
+	var c placement.Cluster
+	for _, m := range n.founders() {
+		c.Nodes = append(c.Nodes, placement.Node{ID: m.Node, Free: placement.Unlimited})
 	}
-	shards, replicas := cmp.Or(n.cfg.shards, len(nodes)*n.cfg.Options.ShardsPerNode), cmp.Or(n.cfg.replicas, 1)
-	if n.cfg.replicas == 0 && len(nodes) >= 3 {
-		replicas = 3
-	}
-	if replicas > len(nodes) {
-		return fmt.Errorf("shards are to have %d replicas, the cluster starts with %d nodes", replicas, len(nodes))
-	}
-	for i := range shards {
+	for i, m := range slices.Collect(placement.Plan(n.withPolicy(c))) {
 		uid, err := newID(n.cfg.Rand)
 		if err != nil {
 			return err
 		}
-		shard := controller.NewShard{UID: uid}
-		for r := range replicas { // the first one is to lead: each node has its share
-			shard.Replicas = append(shard.Replicas, nodes[(i+r)%len(nodes)])
-		}
+		shard := controller.NewShard{UID: uid, Replicas: m.To}
 		if name := n.cfg.Options.ShardName; name != "" {
 			if shard.Name = name; i > 0 {
 				shard.Name = fmt.Sprintf("%s-%d", name, i)

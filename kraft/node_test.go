@@ -64,7 +64,7 @@ func create(ctx context.Context, n *Node, name string, queues int32) error {
 
 func TestNewClusterAndRestart(t *testing.T) {
 	cfg := config(vfs.NewMemory())
-	cfg.Options.Shards, cfg.Options.ShardName = 3, "east"
+	cfg.Options.ShardsPerNode, cfg.Options.ShardName = 3, "east"
 	n := open(t, cfg)
 	img := n.Image()
 	if len(img.ClusterID()) != 22 || img.ShardCount() != 3 || img.SlotCount() != 64 || img.NodeCount() != 0 {
@@ -307,7 +307,7 @@ func TestMixedDirectories(t *testing.T) {
 func TestOpenRefusesBadOptions(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"node id":   func(c *Config) { c.NodeID = -1 },
-		"shards":    func(c *Config) { c.Options.Shards = 2000 },
+		"shards":    func(c *Config) { c.Options.ShardsPerNode = 2000 },
 		"slots":     func(c *Config) { c.Options.Slots = -1 },
 		"name":      func(c *Config) { c.Options.ShardName = "a b" },
 		"heartbeat": func(c *Config) { c.Options.Heartbeat = time.Minute },

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
 	"github.com/duolog/duolog/raftlog"
 )
 
@@ -41,12 +42,16 @@ type Config struct {
 	Role image.Role
 	// Network reaches the other nodes; nil where there are none.
 	Network Network
+	// Policy returns the current settings of replica placement. Default: three replicas, no balancer.
+	Policy func() Policy
+	// Usage returns this node's current usage. Default: unknown.
+	Usage func() Usage
+	// Moved is called for each move of a shard that this node starts; may be nil.
+	Moved   func(placement.Reason)
 	Options Options
 	Logger  *slog.Logger      // default slog.Default
 	Metrics *metrics.Registry // where the log counts; may be nil
 	Rand    io.Reader         // for ids; default crypto/rand
-
-	shards, replicas int // of a new cluster, as they were given; 0: as its founders are many
 
 	knows int32 // the highest feature level, controller.FeatureLevel; tests have older nodes
 }
@@ -62,15 +67,11 @@ type Discovery struct {
 type Options struct {
 	// ShardsPerNode is how many shards each node is to lead (shards.per.node). Default 1. It may grow from start to start.
 	ShardsPerNode int
-	// Shards is the number of shards of a new cluster. Default ShardsPerNode for each of its nodes.
-	Shards int
 	// ShardName is the name (RocketMQ's brokerName) of the first shard of a new cluster; further ones get a number
 	// appended. Default "broker", with a number on each.
 	ShardName string
 	// Slots is the number of coordinator slots of a new cluster. Default 64.
 	Slots int
-	// Replicas is how many replicas each of them has. Default 3, or 1 where fewer nodes found the cluster.
-	Replicas int
 	// Heartbeat is the time between two heartbeats (broker.heartbeat.interval.ms). Default 500 ms.
 	Heartbeat time.Duration
 	// Session is how long a node is shown to clients without a heartbeat (broker.session.timeout.ms). Default 2.5 s.
@@ -83,8 +84,6 @@ type Options struct {
 // WithDefaults returns o with every zero field set to its default.
 func (o Options) WithDefaults() Options {
 	o.ShardsPerNode = cmp.Or(o.ShardsPerNode, 1)
-	o.Shards = cmp.Or(o.Shards, o.ShardsPerNode)
-	o.Replicas = cmp.Or(o.Replicas, 1)
 	o.Slots = cmp.Or(o.Slots, 64)
 	o.Heartbeat = cmp.Or(o.Heartbeat, 500*time.Millisecond)
 	o.Session = cmp.Or(o.Session, 2500*time.Millisecond)
@@ -106,12 +105,11 @@ func (o Options) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	check(o.Shards > 0 && o.Shards <= 1024, "shards are %d, must lie in 1..1024", o.Shards)
+	check(o.ShardsPerNode > 0 && o.ShardsPerNode <= 1024, "shards are %d, must lie in 1..1024", o.ShardsPerNode)
 	check(o.Slots > 0 && o.Slots <= image.MaxSlots, "slots are %d, must lie in 1..%d", o.Slots, image.MaxSlots)
 	check(o.ShardName == "" || image.RocketMQLegal(o.ShardName), "shard name %q must be letters, digits, \"_\" or \"-\"", o.ShardName)
 	check(o.Heartbeat > 0 && 2*o.Heartbeat <= o.Session, "the heartbeat interval is %v, must be at most half of the session time-out %v",
 		o.Heartbeat, o.Session)
-	check(o.Replicas == 1 || o.Replicas == 3 || o.Replicas == 5, "a shard has 1, 3 or 5 replicas, not %d", o.Replicas)
 	return errors.Join(errs...)
 }
 
@@ -145,8 +143,15 @@ func (c Config) withDefaults() Config {
 		c.Rand = rand.Reader
 	}
 	c.knows = cmp.Or(c.knows, controller.FeatureLevel)
-	c.Options.ShardsPerNode = cmp.Or(c.Options.ShardsPerNode, 1)
-	c.shards, c.replicas = c.Options.Shards, c.Options.Replicas
+	if c.Policy == nil {
+		c.Policy = defaultPolicy
+	}
+	if c.Usage == nil {
+		c.Usage = func() Usage { return Usage{Free: placement.Unlimited} }
+	}
+	if c.Moved == nil {
+		c.Moved = func(placement.Reason) {}
+	}
 	c.Options = c.Options.WithDefaults()
 	return c
 }

@@ -74,6 +74,7 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		next.NextReplica++
 		next.Version++
 		next.Settled, next.Retiring, next.Before, next.Behind, next.Leader = next.Version, nil, nil, nil, image.NoNode
+		next.Pinned = false
 		changes = append(changes, &next)
 		shards = append(shards, RestoredShard{ID: s.ID, Name: s.Name, UID: raftlog.UID(s.UID), Replica: raftlog.ReplicaID(s.NextReplica), Term: raftlog.Term(s.Term)})
 	}

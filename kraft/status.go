@@ -15,9 +15,9 @@ import (
 
 // Quorum is how the metadata quorum stands.
 type Quorum struct {
-	Leader  image.NodeID // image.NoNode: none is known
-	Term    raftlog.Term
-	Commit  raftlog.Index
+	Leader image.NodeID // image.NoNode: none is known
+	Term   raftlog.Term
+	Commit raftlog.Index
 	// Members is sorted by node; only a leader knows all of Last and Active. A node that rejoins with a new data directory
 	// is listed twice, as in Kafka: its lost replica as an inactive voter, and the new one as a non-voter.
 	Members []Member

@@ -11,6 +11,7 @@ import (
 
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -193,25 +194,23 @@ func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 	if len(ids) == 0 {
 		return r.failure(refuse(remoting.ControllerInvalidClean, "broker %q can't be removed as a whole; name some of its replicas %v with -b", s.Name, s.Nodes()))
 	}
-	next, gone := s, map[image.NodeID]bool{}
+	var gone []image.NodeID
 	for _, id := range ids {
 		replica, err := replicaByID(s, id, remoting.ControllerInvalidClean)
 		switch {
 		case err != nil:
 			return r.failure(err)
-		case gone[replica.Node]:
-			continue
 		case isAlive(img, replica.Node) && !living:
 			return r.failure(refuse(remoting.ControllerInvalidClean, "node %d runs; stop it first, or add -l", replica.Node))
 		}
-		gone[replica.Node] = true
-		next = controller.Substitute(img, next, replica.Node)
-		if next == nil || slices.ContainsFunc(next.Nodes(), func(id image.NodeID) bool { return gone[id] }) {
-			return r.failure(refuse(remoting.ControllerInvalidClean, "no other node can take the place of node %d in broker %q; start one first", replica.Node, s.Name))
-		}
+		gone = append(gone, replica.Node)
+	}
+	nodes := placement.Replace(img, s.ID, gone)
+	if nodes == nil {
+		return r.failure(refuse(remoting.ControllerInvalidClean, "no other node can take the place of node %d in broker %q; start one first", gone[len(gone)-1], s.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
-	_, err = f.cluster.Propose(ctx, &controller.PlaceReplicas{Shard: s.ID, Nodes: next.Nodes()})
+	_, err = f.cluster.Propose(ctx, &controller.PlaceReplicas{Shard: s.ID, Nodes: nodes})
 	return r.done(err)
 }

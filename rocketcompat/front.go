@@ -136,6 +136,8 @@ type Front struct {
 	offsets *leader.Service[offsetsMessage, offsetsMessage]
 	notes   routeNotes
 
+	cachedRoutes cachedRoutes
+
 	sessions    sync.Map // Connection → *session
 	numbered    sync.Map // int64 → *session
 	lastSession atomic.Int64

@@ -18,7 +18,12 @@ func route(r *request) remoting.Answer {
 	}
 	asTutorial := r.routedAsTutorial()
 	show := func() *remoting.Command {
+		before := r.front.cluster.Image()
 		found, err := r.front.Route(r.via(), topic)
+		// duolog's own tools, which ask for partition numbers, keep no routes; gRPC clients know this node alone.
+		if !numbered && r.front.cameBy(before, r.via()) == protocolRemoting {
+			r.front.noteRoute(before, &found)
+		}
 		if asTutorial {
 			for i := range found.Brokers {
 				found.Brokers[i].Cluster = tutorialCluster

@@ -147,6 +147,9 @@ func (d *doctor) examine(ctx context.Context) error {
 		}
 	}
 	d.lookAtQuorum(now)
+	if now.leaderless == nil {
+		d.lookAtPlacement(ctx, c)
+	}
 	switch {
 	case now.closed > 0:
 		d.note(dubious, "consumers", "", "they are not looked at while partitions take no writes")

@@ -7,7 +7,6 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,12 +16,12 @@ import (
 func newNode() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node",
-		Short: "List the nodes of the cluster, empty them, and remove those that have stopped for good",
+		Short: "List, rebalance, drain and remove the nodes of the cluster",
 	}
 	d := newDial(cmd)
-	cmd.AddCommand(d.listNodes(), d.drainNode(), d.withNode(&cobra.Command{
+	cmd.AddCommand(d.listNodes(), d.drainNode(), d.rebalanceNodes(), d.withNode(&cobra.Command{
 		Use: "remove NODE", Example: "  duolog node remove 3",
-		Short: "Forget a node that has stopped for good; its replicas go to other nodes",
+		Short: "Forget a node that has stopped for good; its replicas and its vote go to other nodes",
 	}, "is forgotten", func(ctx context.Context, c *admin.Client, id int32) error { return c.RemoveNode(ctx, id) }))
 	return cmd
 }
@@ -55,73 +54,6 @@ func (d *dial) listNodes() *cobra.Command {
 	}
 }
 
-func (d *dial) drainNode() *cobra.Command {
-	var wait time.Duration
-	var callBack bool
-	cmd := &cobra.Command{
-		Use:   "drain NODE",
-		Short: "Move a node's replicas to other nodes, so that it can be stopped for good",
-		Long: `Move a node's replicas to other nodes, so that it can be stopped for good, and wait until they have arrived.
-
-Afterwards stop the node and say "duolog node remove". Until they have arrived, they can be called back.`,
-		Example: "  duolog node drain 2\n  duolog node drain 2 --cancel",
-		Args:    exactly("a node's id"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := nodeID(args[0])
-			if err != nil {
-				return err
-			}
-			moving := 0
-			err = d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				if callBack {
-					moving, err = c.CallBack(ctx, id)
-				} else {
-					moving, err = c.Drain(ctx, id)
-				}
-				return err
-			})
-			if err != nil {
-				return fmt.Errorf("node %d: %w", id, err)
-			}
-			if callBack {
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s stay on node %d\n", count(moving, "partition"), id)
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s of node %d on their way to other nodes\n", count(moving, "partition"), id)
-			return d.awaitMoved(cmd, id, wait)
-		},
-	}
-	cmd.Flags().BoolVar(&callBack, "cancel", false, "have those stay that are still on their way")
-	cmd.Flags().DurationVar(&wait, "wait", time.Hour, "how long to wait until they have arrived; 0: not at all")
-	return cmd
-}
-
-// awaitMoved returns when no partition is on its way any more.
-func (d *dial) awaitMoved(cmd *cobra.Command, id int32, wait time.Duration) error {
-	for until := time.Now().Add(wait); wait > 0; {
-		moving := 0
-		err := d.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
-			moving, err = c.Moving(ctx)
-			return err
-		})
-		switch {
-		case err != nil:
-			return err
-		case moving == 0:
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "node %d can be stopped, and then removed\n", id)
-			return err
-		case time.Now().After(until):
-			return fmt.Errorf("%s are still on their way after %v; they go on", count(moving, "partition"), wait)
-		}
-		select {
-		case <-time.After(time.Second):
-		case <-cmd.Context().Done():
-			return cmd.Context().Err()
-		}
-	}
-	return nil
-}
-
 // withNode makes a verb of what is done with one node, and says that it is done.
 func (d *dial) withNode(cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error) *cobra.Command {
 	cmd.Args = exactly("a node's id")
@@ -131,17 +63,21 @@ func (d *dial) withNode(cmd *cobra.Command, done string, do func(context.Context
 			return err
 		}
 		return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-			err := do(ctx, c, id)
-			if err != nil && !strings.HasPrefix(err.Error(), "node ") { // it may name the node by itself
-				err = fmt.Errorf("node %d: %w", id, err)
-			}
-			if err != nil {
-				return err
+			if err := do(ctx, c, id); err != nil {
+				return aboutNode(id, err)
 			}
 			return d.say(cmd.OutOrStdout(), map[string]any{"node": id, "now": done}, "node %d %s", id, done)
 		})
 	}
 	return cmd
+}
+
+// aboutNode names the node in an error, unless the error does so itself.
+func aboutNode(id int32, err error) error {
+	if strings.HasPrefix(err.Error(), "node ") {
+		return err
+	}
+	return fmt.Errorf("node %d: %w", id, err)
 }
 
 func nodeID(text string) (int32, error) {

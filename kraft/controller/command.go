@@ -41,6 +41,9 @@ const (
 	KindDeleteACLs          Kind = 25
 	KindAlterQuotas         Kind = 26
 	KindDisableUser         Kind = 27
+	KindDrainNode           Kind = 28
+	KindMoveReplicas        Kind = 29
+	KindUnpinShards         Kind = 30
 )
 
 // Bounds of one command; what is above is refused before it reaches the log.
@@ -215,6 +218,12 @@ func newCommand(kind Kind) Command {
 		return new(AlterQuotas)
 	case KindDisableUser:
 		return new(DisableUser)
+	case KindDrainNode:
+		return new(DrainNode)
+	case KindMoveReplicas:
+		return new(MoveReplicas)
+	case KindUnpinShards:
+		return new(UnpinShards)
 	default:
 		return nil
 	}

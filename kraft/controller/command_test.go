@@ -61,6 +61,9 @@ func samples() []Command {
 		&SettleReplicas{Shard: 1, Version: 2},
 		&RenewReplica{Shard: 1, Node: 2, Replica: 3},
 		&RaiseLevel{Level: 2},
+		&DrainNode{Node: 2, Cancel: true, ReplicationFactor: 5},
+		&MoveReplicas{Shard: 1, Version: 7, Nodes: []image.NodeID{1, 3, 4}, Optional: true},
+		&UnpinShards{},
 		&ReportInSync{Shard: 1, Node: 2, Term: 3, Behind: []uint64{4, 5}},
 		&AlterUsers{Changes: []CredentialChange{
 			{User: "alice", Credential: scram.New(scram.SHA256, []byte("salt"), []byte("salted"), 4096)}, {User: "bob", Remove: true, Credential: scram.Credential{Mechanism: 2}},

@@ -37,6 +37,7 @@ var (
 	ErrQuorumUnknown      = errors.New("the members of the metadata quorum are not written down yet")
 	ErrInvalidVoters      = errors.New("the metadata quorum can't have these voters")
 	ErrNodeInUse          = errors.New("the node is in use")
+	ErrStalePlan          = errors.New("the placement has changed since the move was planned")
 	ErrInvalidCredential  = errors.New("the credential is refused")          // UNACCEPTABLE_CREDENTIAL
 	ErrUnknownMechanism   = errors.New("the mechanism of logins is unknown") // UNSUPPORTED_SASL_MECHANISM
 	ErrUnknownCredential  = errors.New("the user has no such credential")    // RESOURCE_NOT_FOUND

@@ -64,8 +64,11 @@ const (
 	// Topics may be of message.type=PRIORITY.
 	prioritiesLevel = 8
 
+	// The controller drains nodes and balances shards; explicit assignments pin a shard.
+	placementLevel = 9
+
 	// FeatureLevel is the highest that this version knows.
-	FeatureLevel = 8
+	FeatureLevel = 9
 )
 
 // levels are those of commands that the first level does not have.
@@ -90,7 +93,13 @@ var levels = []struct {
 	{KindAlterQuotas, 1, quotasLevel, "a quota"},
 	{KindCreateACLs, 1, permissionsLevel, "a rule about who may do what"},
 	{KindDeleteACLs, 1, permissionsLevel, "to delete rules about who may do what"},
+	{KindDrainNode, 1, placementLevel, "draining a node"},
+	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
+	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
 }
+
+// Balances says whether every node knows the commands that drain nodes and balance shards.
+func Balances(img *image.Image) bool { return img.FeatureLevel() >= placementLevel }
 
 // LargeMessages says whether every node takes messages from the others that are larger than its own setting allows.
 func LargeMessages(img *image.Image) bool { return img.FeatureLevel() >= configsLevel }
@@ -146,6 +155,9 @@ func (c *RaiseLevel) decide(d *draft) any {
 		d.put(&next)
 		if cluster.FeatureLevel < brokersLevel && c.Level >= brokersLevel {
 			forgetFromMin(d)
+		}
+		if cluster.FeatureLevel < placementLevel && c.Level >= placementLevel {
+			migrateDrained(d)
 		}
 	}
 	return nil

@@ -151,6 +151,9 @@ func (c *SetVoter) decide(d *draft) any {
 	if n, ok := d.img.Node(c.Node); ok && c.Voter && n.Role == image.BrokerRole {
 		return refuse(ErrInvalidVoters, "node %d is a broker alone and never votes (process.roles)", c.Node)
 	}
+	if n, ok := d.img.Node(c.Node); ok && c.Voter && Balances(d.img) && n.Drained && n.Role != image.ControllerRole {
+		return refuse(ErrInvalidVoters, "node %d is drained and cannot vote; run duolog node drain %d --cancel first", c.Node, c.Node)
+	}
 	next.Members[i].Voter = c.Voter
 	voters := 0
 	for _, m := range next.Members {
@@ -163,87 +166,4 @@ func (c *SetVoter) decide(d *draft) any {
 	}
 	d.put(next)
 	return nil
-}
-
-// RemoveNode forgets a node that has stopped for good: its registration, and its replica of the metadata log. Its replicas of
-// shards go to nodes that serve and have the fewest. Its result is nil.
-type RemoveNode struct{ Node image.NodeID }
-
-// Kind is the command's number.
-func (*RemoveNode) Kind() Kind { return KindRemoveNode }
-
-func (c *RemoveNode) encode(w *enc.Writer) { w.Int(int64(c.Node)) }
-func (c *RemoveNode) decode(r *enc.Reader) { c.Node = decodeNodeID(r) }
-
-func (c *RemoveNode) decide(d *draft) any {
-	n, ok := d.img.Node(c.Node)
-	if !ok {
-		return refuse(ErrUnknownNode, "node %d is not registered", c.Node)
-	}
-	if !n.Fenced {
-		return refuse(ErrNodeInUse, "node %d runs; stop it first", c.Node)
-	}
-	records := []image.Record{image.RemoveNode(c.Node)}
-	for s := range d.img.Shards() {
-		if _, here := s.ReplicaOn(c.Node); !here {
-			if _, retires := s.KeptOn(c.Node); retires {
-				records = append(records, lose(d.img, s, c.Node))
-			}
-			continue
-		}
-		next := Substitute(d.img, s, c.Node)
-		if next == nil {
-			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and there is no other node that could take its place", c.Node, s.Name)
-		}
-		records = append(records, next)
-	}
-	if q, known := d.img.Quorum(); known {
-		next := &image.Quorum{Next: q.Next, Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool { return m.Node == c.Node })}
-		if !slices.ContainsFunc(next.Members, func(m image.Member) bool { return m.Voter }) {
-			return refuse(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
-		}
-		records = append(records, next)
-	}
-	d.put(records...)
-	return nil
-}
-
-// Substitute gives the place of a shard's replica to another node, one in a rack of its own that was not drained if there is; nil if there is
-// none.
-func Substitute(img *image.Image, s *image.Shard, gone image.NodeID) *image.Shard {
-	replicas := map[image.NodeID]int{}
-	for other := range img.Shards() {
-		for _, r := range other.Replicas {
-			replicas[r.Node]++
-		}
-	}
-	racks := map[string]bool{} // of the shard's other replicas
-	for _, r := range without(s.Replicas, gone) {
-		if n, ok := img.Node(r.Node); ok {
-			racks[n.Rack] = true
-		}
-	}
-	best := image.NoNode
-	crowded := false
-	for n := range img.Nodes() {
-		if _, has := s.ReplicaOn(n.ID); has || n.Fenced || n.Role == image.ControllerRole {
-			continue
-		}
-		shares := racks[n.Rack] || n.Drained
-		if best == image.NoNode || crowded && !shares || crowded == shares && replicas[n.ID] < replicas[best] {
-			best, crowded = n.ID, shares
-		}
-	}
-	if best == image.NoNode {
-		return nil
-	}
-	nodes := make([]image.NodeID, len(s.Replicas))
-	for i, r := range s.Replicas {
-		if nodes[i] = r.Node; r.Node == gone {
-			nodes[i] = best
-		}
-	}
-	next := moved(img, s, nodes)
-	next.Retiring = without(next.Retiring, gone)
-	return next
 }

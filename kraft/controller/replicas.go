@@ -8,8 +8,9 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// PlaceReplicas says on which nodes a shard's replicas shall be, the preferred leader first. Those that stay keep their ids. The
-// shard's leader sees to the rest; SettleReplicas says when it is done. Without nodes it calls back what moves. Its result is nil.
+// PlaceReplicas is an operator's explicit assignment of a shard to nodes, the preferred leader first. It pins the
+// shard. Without nodes it cancels the move in progress. The shard's leader changes the raft configuration, and
+// SettleReplicas says when that is done. Its result is nil.
 type PlaceReplicas struct {
 	Shard image.ShardID
 	Nodes []image.NodeID
@@ -37,58 +38,126 @@ func (c *PlaceReplicas) decide(d *draft) any {
 		}
 		nodes = s.Before
 	}
-	if n := len(nodes); n != 1 && n != 3 && n != 5 {
-		return refuse(ErrInvalidReplicas, "shard %q is to have %d replicas, a shard has 1, 3 or 5", s.Name, n)
-	}
-	for i, node := range nodes {
-		if slices.Contains(nodes[:i], node) {
-			return refuse(ErrInvalidReplicas, "shard %q is to have two replicas on node %d", s.Name, node)
-		}
-		if err := checkHolder(d.img, s, node); err != nil {
-			return err
-		}
-	}
-	next := moved(d.img, s, nodes)
+	next, err := reassigned(d.img, s, nodes)
 	switch {
-	case slices.Equal(next.Replicas, s.Replicas):
-		return nil
-	case len(next.Retiring) > image.MaxReplicas:
-		return refuse(ErrInvalidReplicas, "%d replicas of shard %q retire already; wait until they have", len(s.Retiring), s.Name)
+	case err != nil:
+		return err
+	case !Balances(d.img):
+		if next != s {
+			d.put(append(legacyDrained(d.img, s, nodes), next)...)
+		}
+	case next != s || !s.Pinned:
+		pinned := *next
+		pinned.Pinned = true
+		d.put(&pinned)
+		d.followAssignment(s, nodes)
 	}
-	d.put(append(drained(d.img, s, nodes), next)...)
 	return nil
 }
 
-// drained notes which nodes lose the last shard that they were to lead, and which get something again.
-func drained(img *image.Image, s *image.Shard, nodes []image.NodeID) (changed []image.Record) {
-	if img.FeatureLevel() < movesLevel {
-		return nil
-	}
-	leads := map[image.NodeID]bool{nodes[0]: true}
-	for other := range img.Shards() {
-		if other.ID != s.ID {
-			leads[other.Replicas[0].Node] = true
-		}
-	}
-	note := func(id image.NodeID, is bool) {
-		if n, ok := img.Node(id); ok && n.Drained != is {
-			next := *n
-			next.Drained = is
-			changed = append(changed, &next)
-		}
-	}
-	for _, node := range nodes {
-		note(node, false)
-	}
-	arrived := s.Before == nil || slices.Contains(s.Before, s.Replicas[0].Node) // else it only was about to get the shard
-	if first := s.Replicas[0].Node; arrived && !leads[first] && !slices.Contains(nodes, first) {
-		note(first, true)
-	}
-	return changed
+// MoveReplicas is a move that the placement policy has planned. It is rejected with ErrStalePlan if the shard has
+// changed since, or if a new node no longer takes replicas. Its result is nil.
+type MoveReplicas struct {
+	Shard   image.ShardID
+	Version uint64 // of the shard when the move was planned
+	Nodes   []image.NodeID
+	// Optional moves only improve the balance. They also require that the shard is not pinned and no shard is moving.
+	Optional bool
 }
 
-// moved returns a shard with its replicas on other nodes. One that retires is taken back by its old id, because the shard's raft
-// configuration may count on it; a node that has none gets a new one, which begins empty.
+// Kind is the command's number.
+func (*MoveReplicas) Kind() Kind { return KindMoveReplicas }
+
+func (c *MoveReplicas) encode(w *enc.Writer) {
+	w.Int(int64(c.Shard))
+	w.Uint(c.Version)
+	encodeNodes(w, c.Nodes)
+	w.Bool(c.Optional)
+}
+
+func (c *MoveReplicas) decode(r *enc.Reader) {
+	c.Shard, c.Version, c.Nodes, c.Optional = decodeShardID(r), r.Uint(math.MaxUint64), decodeNodes(r), r.Bool()
+}
+
+func (c *MoveReplicas) decide(d *draft) any {
+	s, ok := d.img.Shard(c.Shard)
+	if !ok {
+		return refuse(ErrUnknownShard, "there is no shard %d", c.Shard)
+	}
+	if s.Version != c.Version || c.Optional && s.Pinned {
+		return refuse(ErrStalePlan, "shard %q was reassigned after the move was planned", s.Name)
+	}
+	for other := range d.img.Shards() {
+		if c.Optional && other.Moving() {
+			return refuse(ErrStalePlan, "shard %q is being moved", other.Name)
+		}
+	}
+	for _, id := range c.Nodes {
+		if _, has := s.ReplicaOn(id); !has && !takesReplicas(d.img, id) {
+			return refuse(ErrStalePlan, "node %d no longer takes replicas", id)
+		}
+	}
+	next, err := reassigned(d.img, s, c.Nodes)
+	if err != nil || next == s {
+		return err
+	}
+	d.put(next)
+	return nil
+}
+
+// UnpinShards lets the balancer move all shards again. Its result is nil.
+type UnpinShards struct{}
+
+// Kind is the command's number.
+func (*UnpinShards) Kind() Kind { return KindUnpinShards }
+
+func (*UnpinShards) encode(*enc.Writer) {}
+func (*UnpinShards) decode(*enc.Reader) {}
+
+func (*UnpinShards) decide(d *draft) any {
+	for s := range d.img.Shards() {
+		if s.Pinned {
+			next := *s
+			next.Pinned = false
+			d.put(&next)
+		}
+	}
+	return nil
+}
+
+// reassigned validates the nodes and returns the shard with its replicas on them; s itself if nothing changes.
+func reassigned(img *image.Image, s *image.Shard, nodes []image.NodeID) (*image.Shard, error) {
+	if n := len(nodes); n != 1 && n != 3 && n != 5 {
+		return nil, refuse(ErrInvalidReplicas, "shard %q is to have %d replicas, a shard has 1, 3 or 5", s.Name, n)
+	}
+	for i, node := range nodes {
+		if slices.Contains(nodes[:i], node) {
+			return nil, refuse(ErrInvalidReplicas, "shard %q is to have two replicas on node %d", s.Name, node)
+		}
+		// A node that is rejoining with a new disk is not registered, and must not block the move of another replica.
+		if _, stays := s.ReplicaOn(node); stays && Balances(img) && !img.Removed(node) {
+			continue
+		}
+		if err := checkHolder(img, s, node); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Equal(nodes, s.Nodes()) {
+		return s, nil
+	}
+	next := moved(img, s, nodes)
+	if Balances(img) {
+		next.Retiring = slices.DeleteFunc(next.Retiring, func(r image.Replica) bool { return img.Removed(r.Node) })
+	}
+	if len(next.Retiring) > image.MaxReplicas {
+		return nil, refuse(ErrInvalidReplicas, "%d replicas of shard %q retire already; wait until they have", len(s.Retiring), s.Name)
+	}
+	return next, nil
+}
+
+// moved returns a shard with its replicas on other nodes. A node without a replica gets a new, empty one. A retiring
+// replica is taken back under its old id, because the shard's raft configuration may still count on it. Only the shard's
+// leader knows whether that id was removed already; it then proposes RenewReplica.
 func moved(img *image.Image, s *image.Shard, nodes []image.NodeID) *image.Shard {
 	next := *s
 	next.Replicas, next.Retiring = nil, nil
@@ -178,8 +247,8 @@ func (c *SettleReplicas) decide(d *draft) any {
 	return nil
 }
 
-// RenewReplica gives a replica another id, because its node has found out that it may have lost what it acknowledged: it comes back
-// as a new one, empty, or not at all if it retires. That is granted only while another node leads the shard, or the others might
+// RenewReplica gives a replica another id, because it may have lost acknowledged entries, or because the shard's log no
+// longer accepts its id. It comes back as a new one, empty, or not at all if it retires. That is granted only while another node leads the shard, or the others might
 // need what this one still has.
 // Its result is nil, also if the replica has another id already.
 type RenewReplica struct {

@@ -32,6 +32,9 @@ import (
 //	alter-users                                            one credential a line: USER mechanism=N [iterations=N] [salt=BYTES] [remove] [signs]
 //	create-acls, delete-acls                               one a line: PERMISSION PRINCIPAL OPERATION TYPE:MATCH:NAME HOST, - for any in filters
 //	producer-ids node=N inc=N
+//	move       shard=N version=N replicas=N,N,N [optional]
+//	drain      node=N [cancel] [factor=N]
+//	unpin
 //	raise      level=N
 //	image                                                  the whole image
 //	look       NAME …                                      what both protocols call a topic
@@ -230,6 +233,15 @@ func (s *play) command(d *datadriven.TestData) Command {
 		return &CreateShard{Shard: NewShard{UID: number(num("uid", 200)), Name: arg("name", ""), Replicas: s.nodes(arg("replicas", "1"))}}
 	case "place":
 		return &PlaceReplicas{Shard: image.ShardID(num("shard", 0)), Nodes: s.nodes(arg("replicas", ""))}
+	case "move":
+		return &MoveReplicas{
+			Shard: image.ShardID(num("shard", 0)), Version: uint64(num("version", 1)), Nodes: s.nodes(arg("replicas", "")),
+			Optional: d.HasArg("optional"),
+		}
+	case "drain":
+		return &DrainNode{Node: node, Cancel: d.HasArg("cancel"), ReplicationFactor: num("factor", 3)}
+	case "unpin":
+		return &UnpinShards{}
 	case "settle":
 		return &SettleReplicas{Shard: image.ShardID(num("shard", 0)), Version: uint64(num("version", 1))}
 	case "renew":

@@ -1,0 +1,69 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/duolog/duolog/kraft"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
+	"github.com/duolog/duolog/rocketcompat"
+)
+
+// withPlacement gives the metadata quorum this node's settings and usage for the placement of replicas.
+func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
+	c.Policy = func() kraft.Policy {
+		o := b.now()
+		return kraft.Policy{ReplicationFactor: o.ReplicationFactor, Balance: !o.NoBalancer, Interval: o.BalancerInterval}
+	}
+	c.Usage = b.usage
+	moves := b.metrics.Counters("duolog_shard_moves_total", "Moves of shards that this node has started, by reason.", "reason")
+	c.Moved = func(reason placement.Reason) { moves.With(string(reason)).Inc() }
+	gauge := func(name, help string, read func(*image.Image) int) {
+		b.metrics.GaugeFunc(name, help, func() float64 {
+			if meta := b.metadata.Load(); meta != nil {
+				return float64(read(meta.Image()))
+			}
+			return 0
+		})
+	}
+	gauge("duolog_shards_moving", "Shards of the cluster whose replicas are being changed.", func(img *image.Image) (n int) {
+		for s := range img.Shards() {
+			if s.Moving() {
+				n++
+			}
+		}
+		return n
+	})
+	gauge("duolog_shards_rack_violations", "Shards of the cluster that could be spread over the racks more evenly.",
+		func(img *image.Image) int { return len(placement.RackViolations(placement.FromImage(img))) })
+	gauge("duolog_replica_skew", "Replicas of shards on the node with the most, minus those on the node with the fewest.",
+		func(img *image.Image) int { skew, _ := placement.Skew(placement.FromImage(img)); return skew })
+	gauge("duolog_leader_skew", "Preferred leaderships of the node with the most, minus those of the node with the fewest.",
+		func(img *image.Image) int { _, skew := placement.Skew(placement.FromImage(img)); return skew })
+	return c
+}
+
+// usage offers only the space below the low watermark, so that a move does not bring the disk near its limit.
+func (b *Broker) usage() kraft.Usage {
+	u := kraft.Usage{Free: placement.Unlimited, Shards: map[image.ShardID]int64{}}
+	if space := b.disk.room(); b.disk.full() != nil {
+		u.Free = 0
+	} else if space != (rocketcompat.DiskSpace{}) {
+		// An empty shard fits as long as writes are accepted.
+		u.Free = max(space.Free-space.Total/100*int64(100-b.now().cleaning()), smallShard)
+	}
+	if f := b.serving.Load(); f != nil {
+		u.Routes = f.rocket.CachedRoutes()
+		for id, store := range *b.shards.open.Load() {
+			u.Shards[id] = store.LogBytes()
+		}
+	}
+	return u
+}
+
+const (
+	// smallShard is the size below which a shard may go to any node that accepts writes.
+	smallShard = 1 << 20
+
+	defaultBalancerInterval = 5 * time.Second
+)

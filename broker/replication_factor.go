@@ -1,0 +1,59 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+
+	"github.com/duolog/duolog/kraft/controller"
+)
+
+// kafkaReplicationFactor is Kafka's name for shard.replication.factor. DescribeConfigs reports the actual number of
+// replicas under it, because tools use that value to create topics.
+const kafkaReplicationFactor = "default.replication.factor"
+
+// replicationField is the setting shard.replication.factor.
+type replicationField struct{}
+
+func (replicationField) kind() controller.ConfigType { return controller.TypeInt }
+func (replicationField) get(o *Options) string       { return strconv.Itoa(o.ReplicationFactor) }
+
+func (replicationField) set(o *Options, text string) (err error) {
+	if text == "4" {
+		return errors.New("4 replicas tolerate no more failures than 3; use 3 or 5")
+	}
+	o.ReplicationFactor, err = strconv.Atoi(text)
+	return err
+}
+
+// readReplicationFactor maps Kafka's default.replication.factor to the next number of replicas that a shard can have.
+// Values below 3 are common in files for development, and must not take redundancy away from a cluster.
+func readReplicationFactor(_ *Options, text string) (string, error) {
+	n, err := strconv.Atoi(strings.TrimSpace(text))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%q is not a number", text)
+	case n > 3:
+		return "5", nil
+	}
+	return "3", nil
+}
+
+// unmetReplicationFactor warns if default.replication.factor asks for more replicas than there will be.
+func (o *Options) unmetReplicationFactor(given []GivenSetting) (notes []Note) {
+	for _, a := range given {
+		n, _ := strconv.Atoi(strings.TrimSpace(a.Value))
+		switch {
+		case !strings.EqualFold(a.Name, kafkaReplicationFactor):
+		case n > 1 && !inCluster(o):
+			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %d, but a single node keeps one replica; "+
+				"name the other nodes in controller.quorum.voters", a.Name, n)})
+		case n > o.ReplicationFactor:
+			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %d, but shards have at most %d replicas",
+				a.Name, n, o.ReplicationFactor)})
+		}
+	}
+	return notes
+}

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/kraft/placement"
+)
+
+// lookAtPlacement checks that shards are fully replicated, spread over the racks and balanced, and reports drains.
+func (d *doctor) lookAtPlacement(ctx context.Context, c *admin.Client) {
+	r, err := c.Placement(ctx, false)
+	switch {
+	case errors.Is(err, admin.ErrNoPlacement):
+	case err != nil:
+		d.note(dubious, "placement", "", "it cannot be checked: %v", err)
+	case len(r.Nodes) > 1:
+		d.judgePlacement(r)
+	}
+}
+
+func (d *doctor) judgePlacement(r *placement.Report) {
+	before := d.count(dubious)
+	mend := "run duolog node rebalance, or set balancer.enable=true"
+	if r.Balancer && r.Paused != "" {
+		mend = "the balancer continues when the cluster is stable: " + r.Paused
+	} else if r.Balancer {
+		mend = "the balancer is correcting it; duolog node rebalance --dry-run shows the moves"
+	}
+	const unpin = "reassign it, or let the balancer move it: duolog node rebalance --unpin"
+	pinned := 0
+	for _, s := range r.Shards {
+		what, nodes := "shard "+s.Name, nodeList(s.Replicas)
+		if s.Pinned {
+			pinned++
+		}
+		switch {
+		case s.Moving:
+			d.note(dubious, what, "if this lasts, check that these nodes run and have free space", "it is moving to nodes %s", nodes)
+		case s.RackViolation && s.Pinned:
+			d.note(dubious, what, unpin, "rack violation: it is pinned to nodes %s, which share a rack", nodes)
+		case s.RackViolation:
+			d.note(dubious, what, mend, "rack violation: nodes %s share a rack, although another rack is available", nodes)
+		}
+	}
+	for _, n := range r.Nodes {
+		if what := fmt.Sprintf("node %d, drain", n.ID); n.Drained && n.CanStop {
+			d.note(well, what, "", "it is complete; the node can be stopped and removed")
+		} else if n.Drained {
+			d.note(dubious, what, "do not stop the node yet", "%s", n.Waiting)
+		}
+	}
+	skew := fmt.Sprintf("nodes differ by up to %s and %s", count(r.ReplicaSkew, "replica"), count(r.LeaderSkew, "preferred leader"))
+	balancing := slices.ContainsFunc(r.Moves, func(m placement.MoveReport) bool {
+		return m.Reason == placement.BalanceReplicas || m.Reason == placement.BalanceLeaders
+	})
+	switch {
+	case balancing:
+		d.note(dubious, "placement", mend, "skew: %s", skew)
+	case d.count(dubious) > before:
+	case max(r.ReplicaSkew, r.LeaderSkew) <= 1:
+		d.note(well, "placement", "", "%s, balanced and without rack violations", count(len(r.Shards), "shard"))
+	case pinned > 0:
+		d.note(dubious, "placement", "if that is not intended: duolog node rebalance --unpin", "skew: %s, with %s", skew, count(pinned, "pinned shard"))
+	default:
+		d.note(dubious, "placement", "give all racks the same number of nodes, and all nodes free disk space",
+			"skew: %s, and no move can reduce that", skew)
+	}
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/kraft/placement"
+)
+
+func (d *dial) rebalanceNodes() *cobra.Command {
+	var dryRun, unpin bool
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:   "rebalance",
+		Short: "Spread shards evenly over racks and nodes",
+		Long: `Spread shards over the racks, then even out the nodes' replicas and preferred leaders. Shards move one at a time.
+
+The balancer does the same by itself unless balancer.enable is false. Shards that were assigned explicitly, for instance
+with kafka-reassign-partitions.sh, are pinned and stay where they are, unless --unpin is given. If this command is
+interrupted, the move in progress is completed.`,
+		Example: "  duolog node rebalance --dry-run\n  duolog node rebalance",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var report *placement.Report
+			err := d.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+				if unpin && !dryRun {
+					report, err = c.ChangePlacement(ctx, placement.Request{Operation: placement.Unpin})
+				} else {
+					report, err = c.Placement(ctx, unpin)
+				}
+				return err
+			})
+			if err == nil && !dryRun {
+				report, err = d.rebalance(cmd, wait)
+			}
+			if err != nil {
+				return fmt.Errorf("rebalance: %w", err)
+			}
+			return d.print(cmd.OutOrStdout(), report, func(w writer) error { return printPlacement(w, report) })
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the placement and the planned moves, and change nothing")
+	cmd.Flags().BoolVar(&unpin, "unpin", false, "also move shards that were assigned explicitly, now and in the future")
+	cmd.Flags().DurationVar(&wait, "wait", 24*time.Hour, "how long to keep moving shards")
+	return cmd
+}
+
+// rebalance starts one move after another, and returns the report of the balanced cluster.
+func (d *dial) rebalance(cmd *cobra.Command, wait time.Duration) (report *placement.Report, err error) {
+	err = d.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
+		if report, err = c.ChangePlacement(ctx, placement.Request{Operation: placement.Rebalance}); err != nil {
+			return "", err
+		}
+		if len(report.Moves) > 0 {
+			return fmt.Sprintf("%s left; %s", count(len(report.Moves), "move"), cmp.Or(report.Paused, "the next one is starting")), nil
+		}
+		return report.Paused, nil
+	})
+	return report, err
+}
+
+func printPlacement(w writer, r *placement.Report) error {
+	nodes := newTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED")
+	for _, n := range r.Nodes {
+		nodes.row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, mebibytes(float64(n.Bytes)), yesNo(n.Drained))
+	}
+	err := nodes.flush()
+	fmt.Fprintln(w)
+	for _, s := range r.Shards {
+		if s.Pinned {
+			fmt.Fprintf(w, "shard %s is pinned to nodes %s\n", s.Name, nodeList(s.Replicas))
+		}
+	}
+	if len(r.Moves) == 0 {
+		_, last := fmt.Fprintln(w, "no moves are needed")
+		return errors.Join(err, last)
+	}
+	moves := newTable(w, "SHARD", "FROM", "TO", "REASON", "TO COPY")
+	for _, m := range r.Moves {
+		moves.row(cmp.Or(m.Shard, "(new)"), cmp.Or(nodeList(m.From), "-"), nodeList(m.To), m.Reason, mebibytes(float64(m.Bytes)))
+	}
+	return errors.Join(err, moves.flush())
+}
+
+func nodeList[ID ~int32](nodes []ID) string {
+	ids := make([]int32, len(nodes))
+	for i, id := range nodes {
+		ids[i] = int32(id)
+	}
+	return numbers(ids)
+}

@@ -1,0 +1,82 @@
+package placement
+
+import "github.com/duolog/duolog/kraft/image"
+
+// Request and Report are the placement API between duolog's tools and any node. They travel as JSON, in a tagged field
+// of Kafka's reassignment requests.
+
+// Operation is a change that a Request asks for.
+type Operation string
+
+// The operations.
+const (
+	Drain       Operation = "drain"
+	CancelDrain Operation = "cancel-drain"
+	Rebalance   Operation = "rebalance" // start the next optional move, if the cluster is stable
+	Unpin       Operation = "unpin"     // let the balancer move all shards again
+)
+
+// Request asks for an operation. The response is a Report of the state after it.
+type Request struct {
+	Operation Operation    `json:"operation"`
+	Node      image.NodeID `json:"node"`
+	// Unpinned plans as if no shard were pinned. It is for reports only.
+	Unpinned bool `json:"unpinned,omitempty"`
+}
+
+// MaxReportedMoves bounds Report.Moves.
+const MaxReportedMoves = 200
+
+// Report is the placement of a cluster and the moves that would improve it.
+type Report struct {
+	Balancer bool          `json:"balancer"` // whether the moves are made automatically
+	Paused   string        `json:"paused"`   // why no optional move can start now; empty if one can
+	Nodes    []NodeReport  `json:"nodes"`
+	Shards   []ShardReport `json:"shards"`
+	Moves    []MoveReport  `json:"moves"`
+	// ReplicaSkew and LeaderSkew are the differences between the most and the least loaded node.
+	ReplicaSkew int `json:"replicaSkew"`
+	LeaderSkew  int `json:"leaderSkew"`
+}
+
+// NodeReport is the load of a node.
+type NodeReport struct {
+	ID       image.NodeID `json:"id"`
+	Rack     string       `json:"rack"`
+	Replicas int          `json:"replicas"`
+	Leaders  int          `json:"leaders"` // shards of which it is the preferred leader
+	Bytes    int64        `json:"bytes"`
+	Drained  bool         `json:"drained"`
+	// CanStop is true when the cluster and its clients no longer depend on this drained node. Until then, Waiting says
+	// what the drain is waiting for, and Blocked that it needs the operator.
+	CanStop bool   `json:"canStop"`
+	Waiting string `json:"waiting,omitempty"`
+	Blocked bool   `json:"blocked,omitempty"`
+}
+
+// ShardReport is the placement of a shard.
+type ShardReport struct {
+	Name          string         `json:"name"`
+	Replicas      []image.NodeID `json:"replicas"`
+	Leaving       []image.NodeID `json:"leaving"` // nodes that keep a replica until the move is complete
+	Partitions    int            `json:"partitions"`
+	Bytes         int64          `json:"bytes"`
+	Moving        bool           `json:"moving"`
+	Pinned        bool           `json:"pinned"`
+	RackViolation bool           `json:"rackViolation"`
+}
+
+// MoveReport is a planned move.
+type MoveReport struct {
+	Shard  string         `json:"shard"` // empty for a new shard
+	From   []image.NodeID `json:"from"`
+	To     []image.NodeID `json:"to"`
+	Reason Reason         `json:"reason"`
+	Bytes  int64          `json:"bytes"` // to be copied
+}
+
+// Skew is the difference between the most and the least loaded node, in replicas and in preferred leaderships.
+func Skew(c Cluster) (replicaSkew, leaderSkew int) {
+	l := newLayout(c)
+	return l.skew(replicas), l.skew(leaders)
+}

@@ -1,0 +1,219 @@
+package kraft
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
+)
+
+// The quorum's leader compares the image with the plan of package placement, again and again, and proposes what is
+// missing. All state is in the image, so a new leader continues wherever the last one stopped.
+
+// Policy are the settings of replica placement. Those of the quorum's leader apply.
+type Policy struct {
+	// ReplicationFactor is the number of replicas of a shard once there are as many nodes: 3 or 5.
+	ReplicationFactor int
+	// Balance enables the moves that only improve the balance.
+	Balance bool
+	// Interval is how long the cluster must be stable before each such move.
+	Interval time.Duration
+}
+
+// defaultPolicy applies where Config has none.
+func defaultPolicy() Policy { return Policy{ReplicationFactor: 3} }
+
+// gathering is how long a cluster that was founded by controllers waits, after its first broker has registered, for as
+// many brokers as a shard should have replicas.
+const gathering = 3 * time.Second
+
+// bare says that a cluster has no coordinators yet, and maybe no shards.
+func bare(img *image.Image) bool { return img.SlotShard(0) == image.NoShard }
+
+// HasShards says that the cluster has its first shards.
+func (n *Node) HasShards() bool { return !bare(n.Image()) }
+
+// cluster is the input of the placement policy, without sizes.
+func (n *Node) cluster(img *image.Image) placement.Cluster {
+	return n.withPolicy(placement.FromImage(img))
+}
+
+func (n *Node) withPolicy(c placement.Cluster) placement.Cluster {
+	c.MinShards, c.ReplicationFactor = len(c.Nodes)*n.cfg.Options.ShardsPerNode, n.cfg.Policy().ReplicationFactor
+	return c
+}
+
+// provide makes the required moves: it creates shards for new nodes, adds missing replicas, and empties drained and
+// removed nodes. A cluster that was founded by controllers gets its first shards and its coordinator slots here.
+func (n *Node) provide(ctx context.Context) error {
+	img := n.Image()
+	c := n.cluster(img)
+	if bare(img) {
+		if c.Nodes = n.gathered(img); len(c.Nodes) == 0 {
+			return nil
+		}
+		c = n.withPolicy(c)
+	} else if first, ok := firstMove(c); !ok || !first.Reason.Required() {
+		return nil
+	} else {
+		c = n.usage(ctx, img).sized(c)
+	}
+	var errs []error
+	for m := range placement.Plan(c) {
+		if !m.Reason.Required() {
+			break
+		}
+		// In a rolling upgrade moves wait for their feature level. A stale plan is replaced in the next round.
+		err := n.move(ctx, img, m)
+		if !errors.Is(err, controller.ErrFeatureLevel) && !errors.Is(err, controller.ErrStalePlan) {
+			errs = append(errs, err)
+		}
+	}
+	if err := errors.Join(errs...); err != nil || !bare(img) || n.Image().ShardCount() == 0 {
+		return err
+	}
+	_, err := n.Propose(ctx, dealSlots(n.Image()))
+	return err
+}
+
+func firstMove(c placement.Cluster) (placement.Move, bool) {
+	for m := range placement.Plan(c) {
+		return m, true
+	}
+	return placement.Move{}, false
+}
+
+// move proposes a move that was planned on img.
+func (n *Node) move(ctx context.Context, img *image.Image, m placement.Move) error {
+	s, exists := img.Shard(m.Shard)
+	if !exists {
+		_, err := n.Propose(ctx, &controller.CreateShard{Shard: controller.NewShard{UID: n.NewID(), Replicas: m.To}})
+		return err
+	}
+	var cmd controller.Command = &controller.PlaceReplicas{Shard: s.ID, Nodes: m.To}
+	switch {
+	case controller.Balances(img):
+		cmd = &controller.MoveReplicas{Shard: s.ID, Version: s.Version, Nodes: m.To, Optional: !m.Reason.Required()}
+	case m.Reason != placement.Replicate: // below that level, a node with the drained flag may be meant to keep replicas
+		return controller.ErrFeatureLevel
+	}
+	if _, err := n.Propose(ctx, cmd); err != nil {
+		return err
+	}
+	n.cfg.Logger.Info("shard move started", "shard", s.Name, "from", m.From, "to", m.To, "reason", m.Reason)
+	n.cfg.Moved(m.Reason)
+	return nil
+}
+
+func dealSlots(img *image.Image) *controller.AssignSlots {
+	shards := slices.Collect(img.Shards())
+	cmd := &controller.AssignSlots{}
+	for slot := range img.SlotCount() {
+		cmd.Slots = append(cmd.Slots, image.Slot{Number: int32(slot), Shard: shards[slot%len(shards)].ID})
+	}
+	return cmd
+}
+
+// gathered are the nodes that wait for the first shards; none while more of them may come.
+func (n *Node) gathered(img *image.Image) (nodes []placement.Node) {
+	n.watching.Lock()
+	defer n.watching.Unlock()
+	first := int64(0)
+	for node := range img.Nodes() {
+		if node.Role == image.ControllerRole || !n.watch.alive(node, n.uptime()) {
+			continue
+		}
+		nodes = append(nodes, placement.Node{ID: node.ID, Rack: node.Rack, Free: placement.Unlimited})
+		if first == 0 || node.Registered < first {
+			first = node.Registered
+		}
+	}
+	if len(nodes) < n.cfg.Policy().ReplicationFactor && n.log.LogTime()-first < gathering.Milliseconds() {
+		return nil
+	}
+	return nodes
+}
+
+// balancer paces the optional moves during one leadership of the quorum.
+type balancer struct {
+	since time.Time        // the cluster has been stable since then; zero while it is not
+	nodes []placement.Node // as they were then
+}
+
+// balance starts the next optional move when the cluster has been stable for the policy's interval.
+func (n *Node) balance(ctx context.Context, b *balancer) error {
+	img, policy := n.Image(), n.cfg.Policy()
+	c := n.cluster(img)
+	switch {
+	case !policy.Balance || unstable(img, c) != "":
+		*b = balancer{}
+		return nil
+	case b.since.IsZero() || !slices.Equal(b.nodes, c.Nodes):
+		*b = balancer{time.Now(), c.Nodes}
+		return nil
+	case time.Since(b.since) < policy.Interval:
+		return nil
+	}
+	b.since = time.Now()
+	return n.balanceOnce(ctx, img)
+}
+
+// Rebalance starts the next optional move at once, even if the balancer is disabled. It does nothing while the cluster
+// is not stable.
+func (n *Node) Rebalance(ctx context.Context) error {
+	if err := n.Barrier(ctx); err != nil {
+		return err
+	}
+	img := n.Image()
+	if err := controller.Allowed(img, uint8(controller.KindMoveReplicas), 1); err != nil {
+		return err
+	}
+	if unstable(img, n.cluster(img)) != "" {
+		return nil
+	}
+	return n.balanceOnce(ctx, img)
+}
+
+func (n *Node) balanceOnce(ctx context.Context, img *image.Image) error {
+	c := n.cluster(img)
+	if _, ok := firstMove(c); !ok {
+		return nil // sizes only choose among moves, so a balanced cluster needs no requests for them
+	}
+	m, ok := firstMove(n.usage(ctx, img).sized(c))
+	if !ok || m.Reason.Required() {
+		return nil
+	}
+	if err := n.move(ctx, img, m); !errors.Is(err, controller.ErrStalePlan) {
+		return err
+	}
+	return nil
+}
+
+// unstable says why no optional move may start; "" if one may. A move adds load and takes a replica away, which a
+// cluster that is recovering from a failure does not need.
+func unstable(img *image.Image, c placement.Cluster) string {
+	if !controller.Balances(img) {
+		return "not all nodes are upgraded"
+	}
+	for _, node := range c.Nodes {
+		if node.Down {
+			return fmt.Sprintf("node %d is down", node.ID)
+		}
+	}
+	for s := range img.Shards() {
+		switch {
+		case s.Moving():
+			return fmt.Sprintf("shard %s is moving", s.Name)
+		case s.Leader == image.NoNode:
+			return fmt.Sprintf("shard %s has no leader", s.Name)
+		case len(s.Behind) > 0:
+			return fmt.Sprintf("a replica of shard %s is catching up", s.Name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,80 @@
+package kraft
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
+)
+
+// Usage is what a node reports for placement decisions. It changes too often to be in the metadata log, so it is
+// requested when it is needed, and travels as JSON.
+type Usage struct {
+	// Free is the disk space, in bytes, that new replicas may take; placement.Unlimited if it is unknown.
+	Free int64 `json:"free"`
+	// Shards are the bytes of this node's replicas.
+	Shards map[image.ShardID]int64 `json:"shards"`
+	// Routes says for how much longer clients may use a route to a node that this node has given them.
+	Routes map[image.NodeID]time.Duration `json:"routes"`
+}
+
+// usageTimeout bounds the wait for a node that hangs.
+const usageTimeout = time.Second
+
+// usages are those of the nodes that responded.
+type usages map[image.NodeID]Usage
+
+func (n *Node) usage(ctx context.Context, img *image.Image) usages {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	all := usages{n.cfg.NodeID: n.cfg.Usage()}
+	var mu sync.Mutex
+	var requests sync.WaitGroup
+	for node := range img.Nodes() {
+		if node.Fenced || node.ID == n.cfg.NodeID || n.cfg.Network == nil {
+			continue
+		}
+		requests.Go(func() {
+			var u Usage
+			body, err := n.cfg.Network.Call(ctx, node.ID, []byte{askUsage})
+			if err == nil {
+				err = json.Unmarshal(body, &u)
+			}
+			if err != nil {
+				n.cfg.Logger.Debug("usage request failed", "node", node.ID, "err", err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all[node.ID] = u
+		})
+	}
+	requests.Wait()
+	return all
+}
+
+// sized fills in the free space of the nodes and the sizes of the shards.
+func (all usages) sized(c placement.Cluster) placement.Cluster {
+	for i := range c.Nodes {
+		if u, ok := all[c.Nodes[i].ID]; ok {
+			c.Nodes[i].Free = u.Free
+		}
+	}
+	for i := range c.Shards {
+		for _, u := range all {
+			c.Shards[i].Bytes = max(c.Shards[i].Bytes, u.Shards[c.Shards[i].ID])
+		}
+	}
+	return c
+}
+
+// routesTo is for how much longer any client may use a route to a node.
+func (all usages) routesTo(node image.NodeID) (longest time.Duration) {
+	for _, u := range all {
+		longest = max(longest, u.Routes[node])
+	}
+	return longest
+}

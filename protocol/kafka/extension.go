@@ -1,0 +1,30 @@
+package kafka
+
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// extensionTag is the tagged field in which duolog's own tools and nodes exchange what Kafka's schemas have no field
+// for, as JSON. Kafka numbers its tagged fields from 0, and every other broker and client ignores unknown ones.
+const extensionTag = 0x6475
+
+// SetExtension puts a value into the tagged fields of a request or a response.
+func SetExtension(tags *kmsg.Tags, value any) error {
+	encoded, err := json.Marshal(value)
+	if err == nil {
+		tags.Set(extensionTag, encoded)
+	}
+	return err
+}
+
+// Extension reads what SetExtension has written, and reports whether it is there.
+func Extension(tags *kmsg.Tags, value any) (found bool, err error) {
+	tags.Each(func(tag uint32, encoded []byte) {
+		if tag == extensionTag {
+			found, err = true, json.Unmarshal(encoded, value)
+		}
+	})
+	return found, err
+}

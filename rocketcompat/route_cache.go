@@ -1,0 +1,51 @@
+package rocketcompat
+
+import (
+	"sync"
+	"time"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/remoting"
+)
+
+// routeLifetime is how long a client may use a route: RocketMQ's clients refresh their routes every 30 seconds, and
+// need a moment to act on the new ones.
+const routeLifetime = 33 * time.Second
+
+// cachedRoutes records when this node last gave a client a route to each node. A drained node must not be stopped
+// while clients still use such a route.
+type cachedRoutes struct {
+	mu   sync.Mutex
+	last map[image.NodeID]time.Time
+}
+
+// noteRoute records a route that a client of the remoting protocol is given.
+func (f *Front) noteRoute(img *image.Image, route *remoting.TopicRoute) {
+	f.cachedRoutes.mu.Lock()
+	defer f.cachedRoutes.mu.Unlock()
+	if f.cachedRoutes.last == nil {
+		f.cachedRoutes.last = map[image.NodeID]time.Time{}
+	}
+	brokers := make(map[string]bool, len(route.Brokers))
+	for _, b := range route.Brokers {
+		brokers[b.Name] = true
+	}
+	for s := range img.Shards() {
+		if brokers[s.Name] {
+			f.cachedRoutes.last[leaderOf(s)] = time.Now()
+		}
+	}
+}
+
+// CachedRoutes says for how much longer clients may use the routes that this node has given them, by their target.
+func (f *Front) CachedRoutes() map[image.NodeID]time.Duration {
+	f.cachedRoutes.mu.Lock()
+	defer f.cachedRoutes.mu.Unlock()
+	remaining := map[image.NodeID]time.Duration{}
+	for node, given := range f.cachedRoutes.last {
+		if left := routeLifetime - time.Since(given); left > 0 {
+			remaining[node] = left
+		}
+	}
+	return remaining
+}
