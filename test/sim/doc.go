@@ -8,7 +8,8 @@
 // # What a simulation does
 //
 // A [World] starts the nodes, has clients write and read through both protocols, and does harm to both until its time is over. Meanwhile
-// an operator lets further machines join, drains and removes one, and changes who votes in the metadata quorum. Then all faults end,
+// an operator lets further machines join, drains and removes one, cancels drains, reassigns shards, and changes who votes in the
+// metadata quorum. Simulations with an even seed have three racks. Then all faults end,
 // every node must serve again, and an audit reads all queues. Clients log what they did; package history judges it.
 //
 // # What is checked
@@ -36,6 +37,7 @@
 //     faults are over: division.
 //  12. Leases, in a group that pops and shares: an acknowledged record is not delivered again, nor one that another consumer has. One whose lease has
 //     lapsed is, with its attempts counted, until it is one dead letter: tasks.
+//  13. Left to itself, the cluster ends fully replicated, rack-safe and balanced: World.converges.
 //
 // For most there is a test that takes away what it rests on, and wants the simulation to fail.
 //

@@ -35,6 +35,8 @@ var allFaults = []fault{
 	{"join", 2, (*World).join},
 	{"retire", 3, (*World).retire},
 	{"vote", 2, (*World).changeVoters},
+	{"cancel drain", 2, (*World).cancelDrain},
+	{"reassign", 2, (*World).reassign},
 }
 
 // hurt does random faults until the profile's time is over.

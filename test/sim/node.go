@@ -155,6 +155,7 @@ func (n *node) options(l *life) broker.Options {
 	o := broker.Options{
 		FS: l.disk, Network: l.net, Now: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 		DataDir: "data", NodeID: int32(n.host), Logger: n.w.logger(n),
+		Rack: n.w.rackOf(n.host), BalancerInterval: time.Second,
 		Listeners: []broker.Listener{
 			{Name: "PLAINTEXT", Protocol: broker.Kafka, Host: host, Port: kafkaPort},
 			{Name: "ROCKETMQ", Protocol: broker.RocketMQ, Host: host, Port: rocketPort},

@@ -9,8 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/placement"
 )
 
 // operator is who adds machines to the cluster, takes others away and says who votes, by the verbs of the command line. It does one
@@ -21,7 +25,9 @@ type operator struct {
 	busy  atomic.Bool
 }
 
-func newOperator(w *World) *operator { return &operator{w: w, kafka: w.newKafka("operator", 90)} }
+func newOperator(w *World, number int) *operator {
+	return &operator{w: w, kafka: w.newKafka("operator", number)}
+}
 
 // begin does something unless the operator is busy.
 func (o *operator) begin(do func()) {
@@ -37,10 +43,19 @@ func (o *operator) begin(do func()) {
 // errNotYet says that something is under way.
 var errNotYet = errors.New("it is not done yet")
 
+// try sends a request once. It may fail, or take effect without a response.
+func (o *operator) try(what string, request func(ctx context.Context, c admin.Cluster) error) {
+	o.w.event("operator: %s: %v", what, o.send(request))
+}
+
+func (o *operator) send(request func(ctx context.Context, c admin.Cluster) error) error {
+	return o.kafka.with(o.kafka.anybody(), func(ctx context.Context, c *kafkaConn) error { return request(ctx, admin.Cluster{Requestor: c}) })
+}
+
 // until asks some node for something again and again, until there is no error.
 func (o *operator) until(what string, ask func(ctx context.Context, c admin.Cluster) error) bool {
 	for deadline := time.Now().Add(2 * o.w.profile.patience); ; {
-		err := o.kafka.with(o.kafka.anybody(), func(ctx context.Context, c *kafkaConn) error { return ask(ctx, admin.Cluster{Requestor: c}) })
+		err := o.send(ask)
 		if err == nil {
 			o.w.event("operator: %s", what)
 			return true
@@ -54,10 +69,18 @@ func (o *operator) until(what string, ask func(ctx context.Context, c admin.Clus
 	}
 }
 
-// join lets another machine come, unless there is one more already than there were at first.
+// join lets another machine come, unless there are two more already than there were at first.
 func (w *World) join(rng *rand.Rand) {
-	if len(w.nodes()) == w.profile.nodes && !w.staff.busy.Load() {
+	if len(w.nodes()) < w.profile.nodes+2 && !w.staff.busy.Load() {
 		w.add(rng)
+	}
+}
+
+// spare adds a machine if the cluster has no more than a shard needs.
+func (o *operator) spare() {
+	if w := o.w; len(w.nodes()) == w.profile.nodes {
+		for n := w.add(o.kafka.rng); !n.serves() && w.sleep(100*time.Millisecond); {
+		}
 	}
 }
 
@@ -90,24 +113,20 @@ func (w *World) retire(rng *rand.Rand) {
 	leaving := faults.Pick(rng, w.nodes()...)
 	w.staff.begin(func() {
 		w.event("%v is to leave", leaving)
-		if len(w.nodes()) == w.profile.nodes {
-			for n := w.add(w.staff.kafka.rng); !n.serves() && w.sleep(100*time.Millisecond); {
-			}
-		}
+		w.staff.spare()
 		w.staff.retire(leaving)
 	})
 }
 
 func (o *operator) retire(n *node) {
 	id := int32(n.host)
-	if !o.until(fmt.Sprintf("%v does not vote", n), func(ctx context.Context, c admin.Cluster) error { return unseat(ctx, c, id) }) ||
-		!o.until(fmt.Sprintf("%v is drained", n), func(ctx context.Context, c admin.Cluster) error { return drain(ctx, c, id) }) {
+	if !o.until(fmt.Sprintf("%v is drained", n), func(ctx context.Context, c admin.Cluster) error { return drain(ctx, c, id) }) {
 		return
 	}
 	n.retired.Store(true)
 	n.stop()
 	o.until(fmt.Sprintf("%v is removed", n), func(ctx context.Context, c admin.Cluster) error {
-		err := c.RemoveNode(ctx, id)
+		err := errors.Join(undrain(ctx, c, id), c.RemoveNode(ctx, id))
 		nodes, failed := c.Nodes(ctx)
 		if failed == nil && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.ID == id }) {
 			return nil // it may have been removed before, without an answer
@@ -116,43 +135,84 @@ func (o *operator) retire(n *node) {
 	})
 }
 
-// unseat has a node follow the metadata quorum. If it is one of three voters, another one votes first.
-func unseat(ctx context.Context, c admin.Cluster, id int32) error {
-	q, err := c.Quorum(ctx)
+// drain succeeds when a node can be stopped.
+func drain(ctx context.Context, c admin.Cluster, id int32) error {
+	if err := undrain(ctx, c, id); err != nil {
+		return err
+	}
+	report, err := c.ChangePlacement(ctx, placement.Request{Operation: placement.Drain, Node: image.NodeID(id)})
 	if err != nil {
 		return err
 	}
-	active := 0
-	for _, v := range q.Voters {
-		if v.Active {
-			active++
+	for _, n := range report.Nodes {
+		if n.ID != image.NodeID(id) {
+			continue
 		}
+		if n.CanStop {
+			return nil
+		}
+		return fmt.Errorf("%w: %s", errNotYet, n.Waiting)
 	}
-	switch {
-	case active <= len(q.Voters)/2:
-		return errors.New("the node does not know how the quorum stands")
-	case !slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == id }):
-		return nil
-	case len(q.Voters) > 3:
-		err = c.SetVoter(ctx, id, false)
-	case len(q.Observers) == 0:
-		return errors.New("nobody else could vote")
-	default:
-		err = c.SetVoter(ctx, q.Observers[0].ID, true)
-	}
-	return errors.Join(err, errNotYet)
+	return errNotYet
 }
 
-func drain(ctx context.Context, c admin.Cluster, id int32) error {
-	had, err := c.Drain(ctx, id)
+// undrain cancels the drains of all nodes but one. A reassignment that empties a node drains it.
+func undrain(ctx context.Context, c admin.Cluster, except int32) error {
+	report, err := c.Placement(ctx, false)
 	if err != nil {
 		return err
 	}
-	moving, err := c.Moving(ctx)
-	if err == nil && had+moving > 0 {
-		err = errNotYet
+	for _, n := range report.Nodes {
+		if n.Drained && int32(n.ID) != except {
+			_, failed := c.CancelDrain(ctx, int32(n.ID))
+			err = errors.Join(err, failed)
+		}
 	}
 	return err
+}
+
+// cancelDrain drains a node, which may be a voter, and cancels the drain while the replicas move.
+func (w *World) cancelDrain(rng *rand.Rand) {
+	n, pause := w.victim(rng), time.Duration(rng.Int64N(int64(2500*time.Millisecond)))
+	o := w.staff
+	o.begin(func() {
+		o.spare()
+		o.try(fmt.Sprintf("drain %v", n), func(ctx context.Context, c admin.Cluster) error {
+			_, err := c.Drain(ctx, int32(n.host))
+			return err
+		})
+		w.sleep(pause)
+		o.until("drains are cancelled", func(ctx context.Context, c admin.Cluster) error { return undrain(ctx, c, -1) })
+	})
+}
+
+// reassign moves a partition's shard several times in quick succession, as kafka-reassign-partitions.sh does, and may
+// cancel a move. A second operator does it, so the moves overlap with drains and removals.
+func (w *World) reassign(rng *rand.Rand) {
+	if len(w.nodes()) == w.profile.nodes {
+		w.join(rng)
+	}
+	o, partition := w.mover, rng.Int32N(w.profile.partitions)
+	o.begin(func() {
+		rng := o.kafka.rng
+		for range 2 + rng.IntN(3) {
+			var replicas []int32 // none: cancel
+			if hosts := w.hosts(); rng.IntN(3) > 0 {
+				for _, i := range rng.Perm(len(hosts))[:3] {
+					replicas = append(replicas, int32(hosts[i]))
+				}
+			}
+			r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+			r.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+				Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: replicas}},
+			}}
+			o.try(fmt.Sprintf("reassign partition %d to %v", partition, replicas), func(ctx context.Context, c admin.Cluster) error {
+				_, err := r.RequestWith(ctx, c)
+				return err
+			})
+			w.sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
+		}
+	})
 }
 
 // changeVoters lets another node vote in the metadata quorum, or one of more than three only follow.
@@ -165,7 +225,7 @@ func (w *World) changeVoters(rng *rand.Rand) {
 			if err != nil || votes && len(q.Voters) <= 3 {
 				return err
 			}
-			return c.SetVoter(ctx, int32(n.host), !votes)
+			return errors.Join(undrain(ctx, c, -1), c.SetVoter(ctx, int32(n.host), !votes))
 		})
 	})
 }

@@ -24,6 +24,7 @@ type World struct {
 	net     *network
 	random  *chance // for what happens to nodes; the others have their own
 	staff   *operator
+	mover   *operator // reassigns partitions, whatever staff is doing
 	history *history.Log
 	told    bytes.Buffer // the history
 	start   time.Time
@@ -57,7 +58,7 @@ func newWorld(seed uint64, p *Profile, echo func(string)) *World {
 	w := &World{seed: seed, profile: p, random: newChance(seed, 2), start: time.Now(), echo: echo, net: newNetwork(seed, p.delay)}
 	w.history = history.NewLog(&w.told)
 	w.ctx, w.stop = context.WithCancel(context.Background())
-	w.staff = newOperator(w)
+	w.staff, w.mover = newOperator(w, 90), newOperator(w, 91)
 	for i := range p.nodes {
 		w.machines = append(w.machines, newNode(w, hostID(i+1)))
 	}
@@ -78,6 +79,7 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 			clients.table.judge()
 			clients.tasks.judge()
 			r.History = w.judge()
+			w.converges()
 		}
 	}
 	w.end()

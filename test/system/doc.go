@@ -6,6 +6,7 @@
 //   - faults: three nodes are killed, paused, cut off and upgraded under load, transactions among it, or their disks fill up; nodes: they come and
 //     go for good;
 //     outage: what is said of those that are lost;
+//   - balance: a cluster grows, balances itself and shrinks;
 //   - roles, racks, listeners, properties: nodes of a cluster that are not alike;
 //   - backup: clusters are backed up while clients write, and brought back;
 //   - bounds: hostile clients; after each of them the node is alive, its memory under a bound, and ordinary clients are served;

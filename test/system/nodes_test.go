@@ -108,6 +108,10 @@ func TestNodesComeAndGo(t *testing.T) {
 	c.load.Note("node 2 is emptied")
 	c.duolog(second, "node", "drain", "2")
 	c.awaitReplicas(ctx, fourth, 2)
+	if !c.votes(ctx, fourth, 1, 3, 4) {
+		t.Error("the drained node still votes")
+	}
+	c.duolog(second, "node", "drain", "2", "--cancel")
 
 	c.load.Note("node 1 dies for good")
 	first.node.Kill()
