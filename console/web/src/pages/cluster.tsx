@@ -24,12 +24,18 @@ export function ClusterPage() {
             {new Set(cluster.nodes.map((node) => node.version).filter(Boolean)).size > 1 && (
               <Notice tone="warn">{t('The nodes run different versions. New features start when the last one is upgraded.')}</Notice>
             )}
+            {cluster.placement && <PlacementNotices {...cluster.placement} />}
             <div class="stats">
               <Stat label={t('Nodes up')}>
                 {cluster.nodes.filter((node) => node.up).length} / {cluster.nodes.length}
               </Stat>
               <Stat label={t('Shards')}>{cluster.shards.length}</Stat>
               <Stat label={t('Partitions moving')}>{number(cluster.moving)}</Stat>
+              {cluster.placement && cluster.nodes.length > 1 && (
+                <Stat label={t('Skew: replicas / leaders')}>
+                  {cluster.placement.replicaSkew} / {cluster.placement.leaderSkew}
+                </Stat>
+              )}
               <Stat label={t('Feature level')}>{cluster.featureLevel}</Stat>
             </div>
             <Nodes {...cluster} />
@@ -41,6 +47,32 @@ export function ClusterPage() {
         )}
       </Loaded>
     </Page>
+  )
+}
+
+function PlacementNotices({ balancer, paused, moves, nodes, shards }: Schema['Placement']) {
+  const violations = shards.filter((shard) => shard.rackViolation).map((shard) => shard.name)
+  return (
+    <>
+      {violations.length > 0 && (
+        <Notice tone="warn">{t('Replicas share a rack although another is available: {shards}', { shards: violations.join(', ') })}</Notice>
+      )}
+      {moves.length > 0 && (
+        <Notice tone="warn">
+          {t('The cluster is not balanced. Planned moves: {count}.', { count: moves.length })}{' '}
+          {balancer ? paused && t('The balancer is waiting: {reason}.', { reason: paused }) : <code>{cli('node rebalance', [])}</code>}
+        </Notice>
+      )}
+      {nodes
+        .filter((node) => node.drained)
+        .map(({ id, canStop, waiting = '' }) => (
+          <Notice key={id} tone={canStop ? 'good' : 'warn'}>
+            {canStop
+              ? t('Node {id} is drained and can be stopped.', { id })
+              : t('Do not stop node {id} yet: {reason}.', { id, reason: waiting })}
+          </Notice>
+        ))}
+    </>
   )
 }
 
@@ -76,7 +108,8 @@ export function replicaColumns(): Column<Pick<Schema['Shard'], 'leader' | 'repli
   ]
 }
 
-function Nodes({ nodes }: Cluster) {
+function Nodes({ nodes, placement }: Cluster) {
+  const load = (id: number) => placement?.nodes.find((node) => node.id === id)
   return (
     <Card title={t('Nodes')}>
       <Table
@@ -112,6 +145,8 @@ function Nodes({ nodes }: Cluster) {
                 </div>
               )),
           },
+          { label: t('Replicas'), kind: 'number', cell: (node) => load(node.id)?.replicas },
+          { label: t('Preferred leaders'), kind: 'number', cell: (node) => load(node.id)?.leaders },
           { label: t('Version'), cell: (node) => node.version },
           { label: t('Uptime'), kind: 'number', cell: (node) => (node.up && node.started > 0 ? age(node.started) : '') },
           { label: t('Disk'), kind: 'number', cell: (node) => <Disk {...node} /> },
@@ -139,7 +174,7 @@ function NodeActions({ id, up, drained }: Node) {
         <ActionButton
           label={t('Drain')}
           title={title}
-          hint={t('The replicas of this node move to other nodes. Clients keep working meanwhile.')}
+          hint={t('The replicas and the vote of this node move to other nodes. Clients keep working meanwhile.')}
           command={cli('node drain', [id], { wait: 0 })}
           run={() => call(api.POST('/nodes/{node}/drain', { params }))}
         />
@@ -159,14 +194,25 @@ function NodeActions({ id, up, drained }: Node) {
   )
 }
 
-function Shards({ shards }: Cluster) {
+function Shards({ shards, placement }: Cluster) {
+  const placed = (name: string) => placement?.shards.find((shard) => shard.name === name)
   return (
     <Card title={t('Shards')}>
       <Table<Schema['Shard']>
         rows={shards}
         rowKey={(shard) => shard.name}
         columns={[
-          { label: t('Broker name'), kind: 'name', cell: (shard) => shard.name },
+          {
+            label: t('Broker name'),
+            kind: 'name',
+            cell: ({ name }) => (
+              <div class="row">
+                {name}
+                {placed(name)?.rackViolation && <Badge tone="warn">{t('Rack violation')}</Badge>}
+                {placed(name)?.pinned && <Badge>{t('Pinned')}</Badge>}
+              </div>
+            ),
+          },
           ...replicaColumns(),
           { label: t('Partitions'), kind: 'number', cell: (shard) => number(shard.partitions) },
         ]}
