@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,6 +34,8 @@ type Backup struct {
 type BackupLog struct {
 	Log  string `json:"log"`  // its directory in a data directory
 	Name string `json:"name"` // of the shard
+	// Node has the replica. It is nil if that node, or the one that forwards the request, is of an earlier release.
+	Node *int32 `json:"node,omitempty"`
 	raftlog.Copy
 }
 
@@ -42,13 +45,16 @@ type backupRequest struct {
 	Copy   string `json:"copy,omitempty"` // "": make one
 	File   string `json:"file,omitempty"` // "": end the copy
 	Offset int64  `json:"offset,omitempty"`
-	Bytes  int    `json:"bytes,omitempty"`
+	Bytes  int    `json:"bytes,omitempty"` // 0: the file has failed verification
 }
+
+func (r *backupRequest) ends() bool { return r.Copy != "" && r.File == "" }
 
 // copied is a log of which copies can be made.
 type copied interface {
 	Copy(ctx context.Context) (*raftlog.Copy, error)
 	ReadCopy(id, file string, off int64, buf []byte) (int, error)
+	SuspectCopy(id, file string) error
 	EndCopy(id string)
 }
 
@@ -57,19 +63,32 @@ func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
 	backup := Backup{Cluster: b.ClusterID(), Version: b.opts.Version}
 	for {
 		shards, err := b.copyShards(ctx, backup.Logs)
+		backup.Logs = append(backup.Logs, shards...)
+		var metadata *raftlog.Copy
+		if err == nil {
+			if metadata, err = b.meta.Copy(ctx); err != nil {
+				err = fmt.Errorf("metadata: %w", err)
+			}
+		}
 		if err != nil {
+			b.endCopies(ctx, backup.Logs)
 			return nil, err
 		}
-		metadata, err := b.meta.Copy(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("metadata: %w", err)
-		}
-		backup.Logs = append(backup.Logs, shards...)
 		if len(backup.Logs) == b.meta.Image().ShardCount() {
-			backup.Logs = append(backup.Logs, BackupLog{Log: kraft.MetadataDir, Name: kraft.MetadataDir, Copy: *metadata})
+			last := BackupLog{Log: kraft.MetadataDir, Name: kraft.MetadataDir, Node: &b.opts.NodeID, Copy: *metadata}
+			backup.Logs = append(backup.Logs, last)
 			return json.Marshal(backup)
 		}
 		b.meta.EndCopy(metadata.ID) // a shard was made meanwhile
+	}
+}
+
+// endCopies unpins the files of an offer that has failed, so that they do not hold up retention and packing.
+func (b *Broker) endCopies(ctx context.Context, logs []BackupLog) {
+	for _, l := range logs {
+		if l.ID != "" {
+			_, _ = b.backup(ctx, &backupRequest{Log: l.Log, Copy: l.ID}) // otherwise it expires
+		}
 	}
 }
 
@@ -87,7 +106,7 @@ func (b *Broker) copyShards(ctx context.Context, done []BackupLog) (copies []Bac
 			c := BackupLog{Log: log, Name: shard.Name}
 			answer, err := b.backup(ctx, &backupRequest{Log: log})
 			if err == nil {
-				err = json.Unmarshal(answer, &c.Copy)
+				err = json.Unmarshal(answer, &c)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -104,6 +123,7 @@ func (b *Broker) copyShards(ctx context.Context, done []BackupLog) (copies []Bac
 func shardLog(id image.ShardID) string { return kraft.ShardsDir + "/" + strconv.Itoa(int(id)) }
 
 // ReadBackup reads a part of a copy's file, which ends where the answer is shorter than was asked for. Without a file it ends the copy.
+// With 0 bytes it reports that the file has failed verification, which starts the replica's own check and repair.
 func (b *Broker) ReadBackup(ctx context.Context, log, id, file string, off int64, bytes int) ([]byte, error) {
 	if id == "" {
 		return nil, errors.New("the request names no copy")
@@ -114,31 +134,43 @@ func (b *Broker) ReadBackup(ctx context.Context, log, id, file string, off int64
 // backup answers for a log of this node, or has a node answer that has a replica.
 func (b *Broker) backup(ctx context.Context, r *backupRequest) ([]byte, error) {
 	if r.Log == kraft.MetadataDir {
-		return answerBackup(ctx, b.meta, r)
+		return b.answerBackup(ctx, b.meta, r)
 	}
 	number, err := strconv.ParseInt(strings.TrimPrefix(r.Log, kraft.ShardsDir+"/"), 10, 32)
 	shard, known := b.meta.Image().Shard(image.ShardID(number))
 	if err != nil || !known {
 		return nil, fmt.Errorf("there is no log %q", r.Log)
 	}
+	// A replica that cannot make a copy leaves that to the others. A copy is where it was made: the others don't know it.
+	var failed error
 	if store, here := b.shards.store(shard.ID); here {
-		return answerBackup(ctx, store.Log(), r)
+		answer, err := b.answerBackup(ctx, store.Log(), r)
+		if err == nil && !r.ends() || r.File != "" && !errors.Is(err, raftlog.ErrCopyEnded) {
+			return answer, err
+		}
+		failed = err
 	}
 	body, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
-	err = errors.New("no node has a replica")
-	for _, replica := range shard.Replicas { // a copy is where it was made: the others don't know it
-		if node, ok := b.meta.Image().Node(replica.Node); !ok || node.Fenced || b.peers == nil {
+	for _, replica := range shard.Replicas {
+		node, ok := b.meta.Image().Node(replica.Node)
+		if !ok || node.Fenced || b.peers == nil || int32(node.ID) == b.opts.NodeID {
 			continue
 		}
-		var answer []byte
-		if answer, err = b.peers.mesh.Call(ctx, int32(replica.Node), serviceBackup, true, body); err == nil {
+		answer, err := b.peers.mesh.Call(ctx, int32(replica.Node), serviceBackup, true, body)
+		if err == nil && !r.ends() {
 			return answer, nil
 		}
+		if err != nil && (failed == nil || strings.Contains(failed.Error(), raftlog.ErrCopyEnded.Error())) {
+			failed = err
+		}
 	}
-	return nil, err
+	if r.ends() {
+		return nil, nil // every replica was told to end it
+	}
+	return nil, cmp.Or(failed, errors.New("no node has a replica"))
 }
 
 // answerBackup serves other nodes.
@@ -155,21 +187,26 @@ func (p *peers) answerBackup(ctx context.Context, _ peer.Identity, body []byte) 
 	if !here {
 		return nil, fmt.Errorf("there is no log %q here", r.Log)
 	}
-	return answerBackup(ctx, store.Log(), r)
+	return p.b.answerBackup(ctx, store.Log(), r)
 }
 
-func answerBackup(ctx context.Context, log copied, r *backupRequest) ([]byte, error) {
+func (b *Broker) answerBackup(ctx context.Context, log copied, r *backupRequest) ([]byte, error) {
 	switch {
 	case r.Copy == "":
 		c, err := log.Copy(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(c)
+		return json.Marshal(struct {
+			Node int32 `json:"node"`
+			*raftlog.Copy
+		}{b.opts.NodeID, c})
 	case r.File == "":
 		log.EndCopy(r.Copy)
 		return nil, nil
-	case r.Bytes <= 0 || r.Bytes > maxFilePart:
+	case r.Bytes == 0:
+		return nil, log.SuspectCopy(r.Copy, r.File)
+	case r.Bytes < 0 || r.Bytes > maxFilePart:
 		return nil, fmt.Errorf("%d bytes of a file, it must be 1 to %d", r.Bytes, maxFilePart)
 	}
 	buf := make([]byte, r.Bytes)

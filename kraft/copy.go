@@ -14,5 +14,8 @@ func (n *Node) ReadCopy(id, file string, off int64, buf []byte) (int, error) {
 	return n.log.ReadCopy(id, file, off, buf)
 }
 
+// SuspectCopy reports a file of such a copy that seems corrupt.
+func (n *Node) SuspectCopy(id, file string) error { return n.log.SuspectCopy(id, file) }
+
 // EndCopy gives it up.
 func (n *Node) EndCopy(id string) { n.log.EndCopy(id) }

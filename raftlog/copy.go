@@ -116,6 +116,21 @@ func (l *Log) ReadCopy(id, name string, off int64, buf []byte) (int, error) {
 	return read(buf, off)
 }
 
+// SuspectCopy reports a file of a copy that has failed a backup's verification; see ReportCorruption.
+func (l *Log) SuspectCopy(id, name string) error {
+	l.snaps.mu.Lock()
+	o := l.snaps.copies[id]
+	l.snaps.mu.Unlock()
+	if o == nil {
+		return ErrCopyEnded
+	}
+	if o.files[strings.TrimPrefix(name, strconv.Itoa(firstGeneration)+"/")] == nil {
+		return fmt.Errorf("the copy has no file %q: %w", name, vfs.ErrNotExist)
+	}
+	_ = l.ReportCorruption(name, ErrCorrupt) // it returns the cause
+	return nil
+}
+
 // EndCopy gives a copy's files free.
 func (l *Log) EndCopy(id string) {
 	l.snaps.mu.Lock()

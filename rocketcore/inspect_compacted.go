@@ -76,21 +76,8 @@ func VerifyCompacted(fs vfs.FS, dir string) (r CompactedReport, err error) {
 	queues := map[uint64]bool{}
 	err = eachCompacted(fs, dir, func(name string, uid raftlog.UID) error {
 		r.Files++
-		parts, err := compacted.Check(fs, name, uid, func(_ compacted.Part, b *compacted.Batch) error {
-			a, err := state.ReadAppend(b.Append)
-			if err == nil {
-				if reason := state.Damage(a.Batch, b.Records); reason != "" {
-					err = &CorruptError{File: name, Reason: reason}
-				}
-			}
-			if err != nil {
-				r.Problems = append(r.Problems, fmt.Errorf("%s: the batch at offset %d: %w", name, b.Base, err))
-			}
-			return nil
-		})
-		if err != nil {
-			r.Problems = append(r.Problems, err)
-		}
+		parts, problems := verifyCompactedFile(fs, name, uid)
+		r.Problems = append(r.Problems, problems...)
 		for _, p := range parts {
 			queues[p.Queue] = true
 			r.Batches, r.Records, r.Bytes = r.Batches+p.Batches, r.Records+p.Records, r.Bytes+p.Bytes
@@ -99,4 +86,31 @@ func VerifyCompacted(fs vfs.FS, dir string) (r CompactedReport, err error) {
 	})
 	r.Queues = len(queues)
 	return r, err
+}
+
+// VerifyCompactedFile is VerifyCompacted for one file. It returns the first problem.
+func VerifyCompactedFile(fs vfs.FS, name string, uid raftlog.UID) error {
+	if _, problems := verifyCompactedFile(fs, name, uid); len(problems) > 0 {
+		return problems[0]
+	}
+	return nil
+}
+
+func verifyCompactedFile(fs vfs.FS, name string, uid raftlog.UID) (parts []compacted.Part, problems []error) {
+	parts, err := compacted.Check(fs, name, uid, func(_ compacted.Part, b *compacted.Batch) error {
+		a, err := state.ReadAppend(b.Append)
+		if err == nil {
+			if reason := state.Damage(a.Batch, b.Records); reason != "" {
+				err = &CorruptError{File: name, Reason: reason}
+			}
+		}
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s: the batch at offset %d: %w", name, b.Base, err))
+		}
+		return nil
+	})
+	if err != nil {
+		problems = append(problems, err)
+	}
+	return parts, problems
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"path"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -90,27 +90,18 @@ func (r *restore) make() (*restored, error) {
 	defer func() { _ = lock.Close() }()
 	done := &restored{Directory: r.dataDir, Node: r.node, Time: facts.Time, Shards: len(facts.Logs) - 1}
 	for _, l := range facts.Logs {
-		for _, f := range l.Files {
-			done.Bytes += f.Bytes
-		}
+		done.Bytes += l.bytes()
 	}
 	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) {
 		return nil, fmt.Errorf("%s has room for %s, the backup has %s: %w", r.dataDir, size(int64(free)), size(done.Bytes), vfs.ErrNoSpace)
 	}
-	metadata := &kraft.Restoration{
-		FS: r.fs, From: path.Join(r.from, kraft.MetadataDir), Dir: r.dataDir, Node: image.NodeID(r.node), ClusterID: r.clusterID, Rand: rand.Reader,
-	}
-	shards, err := metadata.Read()
+	metadata, shards, err := planRestore(r.fs, r.from, &facts, restoreTarget{r.dataDir, r.node, r.clusterID})
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range shards {
-		name := path.Join(kraft.ShardsDir, fmt.Sprint(s.ID))
-		i := slices.IndexFunc(facts.Logs, func(l backupLog) bool { return l.Log == name })
-		if i < 0 {
-			return nil, fmt.Errorf("%s: the backup lacks shard %s", r.from, s.Name)
-		}
-		if err := r.copyLog(&facts.Logs[i]); err != nil {
+		name := s.log.Log
+		if err := r.copyLog(s.log); err != nil {
 			return nil, err
 		}
 		config := raftlog.Config{
@@ -120,11 +111,46 @@ func (r *restore) make() (*restored, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if err := errors.Join(r.syncBelow(kraft.ShardsDir), metadata.Write()); err != nil {
+	if err := errors.Join(syncTree(r.fs, path.Join(r.dataDir, kraft.ShardsDir)), metadata.Write()); err != nil {
 		return nil, err
 	}
 	done.Cluster = metadata.Cluster()
 	return done, errors.Join(r.fs.Remove(path.Join(r.dataDir, restoringFile)), r.fs.SyncDir(r.dataDir))
+}
+
+// restoreTarget is the node that a backup is restored to.
+type restoreTarget struct {
+	dataDir   string
+	node      int32
+	clusterID string
+}
+
+// restoreShard is a shard of a backup's metadata, with its files.
+type restoreShard struct {
+	kraft.RestoredShard
+	log *backupLog
+}
+
+// planRestore reads a backup's metadata and finds the log of every shard. It writes nothing, so a backup ends with it.
+func planRestore(fs vfs.FS, from string, facts *backupFacts, to restoreTarget) (*kraft.Restoration, []restoreShard, error) {
+	metadata := &kraft.Restoration{
+		FS: fs, From: path.Join(from, kraft.MetadataDir), Dir: to.dataDir, Node: image.NodeID(to.node),
+		ClusterID: to.clusterID, Rand: rand.Reader,
+	}
+	needed, err := metadata.Read()
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", metadata.From, err)
+	}
+	var shards []restoreShard
+	for _, s := range needed {
+		name := path.Join(kraft.ShardsDir, fmt.Sprint(s.ID))
+		i := slices.IndexFunc(facts.Logs, func(l backupLog) bool { return l.Log == name })
+		if i < 0 {
+			return nil, nil, fmt.Errorf("%s: the backup lacks shard %s", from, s.Name)
+		}
+		shards = append(shards, restoreShard{s, &facts.Logs[i]})
+	}
+	return metadata, shards, nil
 }
 
 // choose finds the backup, the newest if a directory of several is given.
@@ -187,7 +213,7 @@ func (r *restore) copyLog(l *backupLog) error {
 		at, sum := int64(0), uint32(0)
 		err = readParts(r.fs, from, func(p []byte) error {
 			_, err := file.WriteAt(p, at)
-			at, sum = at+int64(len(p)), crc32.Update(sum, castagnoli, p)
+			at, sum = at+int64(len(p)), crc32c.Update(sum, p)
 			return err
 		})
 		if err == nil && (at != f.Bytes || sum != f.CRC) {
@@ -201,19 +227,4 @@ func (r *restore) copyLog(l *backupLog) error {
 		}
 	}
 	return nil
-}
-
-// syncBelow makes the names in a directory durable, and those below it.
-func (r *restore) syncBelow(dir string) error {
-	full := path.Join(r.dataDir, dir)
-	names, err := r.fs.List(full)
-	if err != nil {
-		return nil // a file
-	}
-	for _, name := range names {
-		if err := r.syncBelow(path.Join(dir, name)); err != nil {
-			return err
-		}
-	}
-	return r.fs.SyncDir(full)
 }

@@ -17,6 +17,9 @@ func (c *Client) Ask(ctx context.Context, r *remoting.Command) (*remoting.Comman
 // Broker is one of a cluster's, and where it is led from.
 type Broker struct{ Name, address string }
 
+// Address is where the broker's leader is reached.
+func (b Broker) Address() string { return b.address }
+
 // Brokers are all of the cluster by name.
 func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 	answer, err := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/internal/text"
+)
+
+// byteRate is a flag for bytes per second.
+type byteRate int64
+
+func (r *byteRate) String() string { return strconv.FormatInt(int64(*r), 10) }
+func (r *byteRate) Type() string   { return "bytes" }
+
+// Set accepts a number with an optional unit: K, M and G are binary, as are KiB, MiB and GiB; KB, MB and GB are decimal.
+func (r *byteRate) Set(value string) error {
+	value = strings.TrimSuffix(strings.ToLower(value), "/s")
+	number := strings.TrimRight(value, "kmgib")
+	unit, known := map[string]float64{
+		"": 1, "b": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30,
+		"kb": 1e3, "mb": 1e6, "gb": 1e9,
+	}[value[len(number):]]
+	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	if n *= unit; err != nil || !known || !(n == 0 || n >= 1 && n < 1<<62) {
+		return errors.New("expected bytes per second, such as 500KiB or 50MiB")
+	}
+	*r = byteRate(n)
+	return nil
+}
+
+// backupProgress paces a backup and reports on it.
+type backupProgress struct {
+	out   writer
+	every time.Duration
+	limit byteRate
+
+	what        string // is being copied
+	done, total int64
+	copied      int64 // bytes read from nodes, in all attempts
+
+	next       time.Time // when the bytes requested so far have had their time
+	due        time.Time // of the next line
+	told       time.Time
+	toldCopied int64
+}
+
+// begin starts an attempt. The first line comes early, to show that the backup is under way.
+func (p *backupProgress) begin(done, total int64) {
+	p.done, p.total = done, total
+	if p.told.IsZero() {
+		p.told = time.Now()
+		p.due = p.told.Add(min(p.every, time.Second))
+	}
+}
+
+// advance counts bytes as done, and prints a line if one is due.
+func (p *backupProgress) advance(bytes int64) {
+	p.done += bytes
+	now := time.Now()
+	if p.every <= 0 || now.Before(p.due) {
+		return
+	}
+	done := min(p.done, p.total)
+	rate := float64(p.copied-p.toldCopied) / max(now.Sub(p.told), time.Millisecond).Seconds()
+	fmt.Fprintf(p.out, "%s of %s (%d%%), %s/s, %s\n",
+		size(done), size(p.total), 100*done/max(p.total, 1), size(int64(rate)), text.Escape(p.what))
+	p.told, p.toldCopied, p.due = now, p.copied, now.Add(p.every)
+}
+
+func (p *backupProgress) warn(format string, args ...any) {
+	fmt.Fprintln(p.out, "warning: "+text.Escape(fmt.Sprintf(format, args...)))
+}
+
+// chunk is the size of a read: at most a quarter of a second's worth, so that a low limit is not met in bursts.
+func (p *backupProgress) chunk() int64 {
+	if p.limit == 0 {
+		return backupChunk
+	}
+	return min(backupChunk, max(int64(p.limit)/4, 1))
+}
+
+// throttle waits until the limit allows a read of so many bytes. Time without reads earns no credit.
+func (p *backupProgress) throttle(ctx context.Context, bytes int64) error {
+	if p.limit == 0 {
+		return context.Cause(ctx)
+	}
+	cost := time.Duration(bytes * int64(time.Second) / int64(p.limit))
+	if p.next = p.next.Add(cost); p.next.Before(time.Now()) {
+		p.next = time.Now()
+	}
+	return pause(ctx, time.Until(p.next))
+}
+
+// pause waits for d, or until ctx ends.
+func pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
