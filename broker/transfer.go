@@ -134,7 +134,8 @@ func (p *peers) answerRoom(context.Context, peer.Identity, []byte) ([]byte, erro
 	return nil, p.b.disk.full()
 }
 
-// handOver gives all shards that this node leads to others, before it stops.
+// handOver gives all shards that this node leads to others, before it stops. A failure costs one election, and is expected
+// when the other nodes are shutting down too.
 func (s *shards) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
@@ -148,13 +149,13 @@ func (s *shards) handOver(ctx context.Context) {
 			if err := store.Log().HandOver(ctx); err == nil {
 				moved.Store(true)
 			} else {
-				s.b.log.Log(ctx, s.b.shutdownLevel(), "failed to transfer shard leadership before shutdown", "shard", id, "err", err)
+				s.b.log.Info("failed to transfer shard leadership before shutdown", "shard", id, "err", err)
 			}
 		})
 	}
 	moving.Wait()
 	if err := s.b.meta.HandOver(ctx); err != nil {
-		s.b.log.Log(ctx, s.b.shutdownLevel(), "failed to transfer metadata quorum leadership before shutdown", "err", err)
+		s.b.log.Info("failed to transfer metadata quorum leadership before shutdown", "err", err)
 	}
 	if moved.Load() {
 		// Clients ask here once more and are told who leads now. One whose connection ended without an answer would come back with
