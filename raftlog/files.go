@@ -69,6 +69,7 @@ func (l *Log) segmentOptions(generation int) segment.Options {
 		SegmentBytes: wholeBlocks(l.segmentBytes.Load()), Spare: l.opt.SpareSegments, TailBytes: l.opt.TailBytes,
 		BootID: l.opt.BootID, Foreground: l.opt.Foreground, Logger: l.logger, Now: l.opt.Now, NoReadAhead: l.noReadAhead.Load,
 		RingBytes: 2 * l.opt.TailBytes, NoDirect: l.noDirect.Load, DirectBytes: l.counters.direct, HugePageBytes: l.counters.hugePages,
+		Space: l.opt.Space, AwaitSpace: l.awaitSpace,
 	}
 	if l.cfg.Opening != nil {
 		o.Checking = &l.cfg.Opening.checking
@@ -155,7 +156,7 @@ func readIdentity(fs vfs.FS, name string) (Identity, error) {
 // switchTo makes a prepared generation the current one.
 func (l *Log) switchTo(generation int) error {
 	text := fmt.Sprintf(identityFormat, l.cfg.UID, l.cfg.Replica, generation)
-	return vfs.ReplaceFile(l.cfg.FS, path.Join(l.cfg.Dir, currentFile), []byte(text))
+	return l.withSpace(func() error { return vfs.ReplaceFile(l.cfg.FS, path.Join(l.cfg.Dir, currentFile), []byte(text)) })
 }
 
 // dropGenerationsBut removes what an interrupted creation or snapshot left. Failing to costs space only.
@@ -238,7 +239,8 @@ func (l *Log) openKept(generation int, seg *segment.Log, ckpt *checkpoint.Store)
 	}{{mergedDir, &f.merged, nil}, {filesDir, &f.machine, l.checkpointed}} {
 		var err error
 		*dir.to, err = sealed.Open(sealed.Config{
-			FS: l.cfg.FS, Dir: path.Join(l.generationDir(generation), dir.name), UID: [16]byte(l.cfg.UID), Reach: dir.reach, Sync: seg.Sync,
+			FS: l.opt.Space.Workspace(l.cfg.FS), Dir: path.Join(l.generationDir(generation), dir.name),
+			UID: [16]byte(l.cfg.UID), Reach: dir.reach, Sync: seg.Sync,
 			Suspect: l.ReportCorruption,
 		})
 		if err != nil {

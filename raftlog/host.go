@@ -62,6 +62,7 @@ type host struct {
 	early      earlyElection
 
 	cold coldStart
+	flow flow
 
 	recovered uint64          // the last entry that was known to be committed when the log was opened
 	strangers map[uint64]bool // replicas that have led with another log than this one
@@ -70,8 +71,8 @@ type host struct {
 func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host, error) {
 	h := &host{
 		l: l, placing: map[uint64]*bundle{}, waiting: map[uint64][]*bundle{}, pending: map[entryKey]*payload{}, borrowed: borrowed{},
-		changes: map[uint64]chan<- error{},
-		clock:   newClock(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term, incarnation: newIncarnation(),
+		changes: map[uint64]chan<- error{}, flow: flow{peers: map[uint64]peerSpace{}},
+		clock: newClock(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term, incarnation: newIncarnation(),
 	}
 	h.clock.members(conf.Voters)
 	segs := l.seg().Segments()
@@ -162,6 +163,9 @@ func (h *host) turn(tick bool) {
 		f()
 	}
 	h.answerChanges()
+	if h.flow.own != h.l.dataSpace().State() {
+		h.updateFlow()
+	}
 	if tick {
 		h.tick()
 	}
@@ -182,6 +186,7 @@ func (h *host) tick() {
 	h.countVotes()
 	h.standEarly()
 	h.checkMajority()
+	h.tickFlow()
 	if h.inFlight > 0 && h.role == raft.StateLeader && time.Since(h.appendAt) > h.l.opt.SlowAppend {
 		h.yieldLeadership("an append takes longer than " + h.l.opt.SlowAppend.String())
 	}
@@ -212,7 +217,7 @@ func (h *host) step(m *raftpb.Message) {
 // entries which it no longer has: going on would lose them.
 func (h *host) stepPeer(in *incoming) {
 	m := in.message
-	if h.refuses(in) {
+	if h.refuses(in) || !h.admitsPeer(m) {
 		return
 	}
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= h.rn.BasicStatus().HardState.GetTerm() {

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ type inbox struct {
 	pressing  atomic.Bool  // some of proposals are not lazy, or somebody waits for them
 	hungry    atomic.Bool  // the host waits for proposals; else it looks when the round that is under way ends
 	bytes     int64        // cost of all tickets that are not done, taken ones included
+	window    int64        // lowers the budget for them while disk space is short
 	messages  []*incoming
 	msgBytes  int
 	responses []*raftpb.Message // of the storage goroutines, to this replica
@@ -34,7 +36,7 @@ type inbox struct {
 }
 
 func newInbox(overlap int) *inbox {
-	return &inbox{wake: notify.NewSignal(), overlap: int64(overlap)}
+	return &inbox{wake: notify.NewSignal(), overlap: int64(overlap), window: math.MaxInt64}
 }
 
 // maxUrgent is how many urgent proposals may wait; more are like others.
@@ -47,7 +49,7 @@ func (in *inbox) addProposal(t *Ticket, budget int64) error {
 		return in.closed
 	}
 	urgent := t.command.Urgent && len(in.urgent) < maxUrgent
-	if in.bytes >= budget && !urgent && !t.command.Lazy {
+	if in.full(budget) && !urgent && !t.command.Lazy {
 		return ErrFull
 	}
 	in.bytes += t.cost()
@@ -95,9 +97,21 @@ func (in *inbox) expect(hungry, canTake bool) {
 func (in *inbox) release(bytes, budget int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	full := in.bytes >= budget
+	full := in.full(budget)
 	in.bytes -= bytes
-	if full && in.bytes < budget && in.closed == nil {
+	if full && !in.full(budget) && in.closed == nil {
+		in.room.Notify()
+	}
+}
+
+// full needs mu.
+func (in *inbox) full(budget int64) bool { return in.bytes >= min(budget, in.window) }
+
+func (in *inbox) setWindow(window, budget int64) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	full := in.full(budget)
+	if in.window = window; full && !in.full(budget) {
 		in.room.Notify()
 	}
 }
@@ -105,7 +119,7 @@ func (in *inbox) release(bytes, budget int64) {
 func (in *inbox) waitRoom(ctx context.Context, budget int64) error {
 	for {
 		in.mu.Lock()
-		room, full, closed := in.room.Next(), in.bytes >= budget, in.closed
+		room, full, closed := in.room.Next(), in.full(budget), in.closed
 		in.mu.Unlock()
 		if closed != nil {
 			return closed

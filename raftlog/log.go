@@ -38,6 +38,7 @@ type Log struct {
 	counters counters
 	times    times
 	snaps    snapshots
+	space    spaceState
 	suspects suspects
 	faults   injectedFaults
 
@@ -166,6 +167,8 @@ type restored struct{ *checkpoint.Snapshot }
 func (r restored) Index() Index { return Index(r.Snapshot.Index) }
 
 func (l *Log) start() {
+	l.dataSpace().AddLogs(1)
+	context.AfterFunc(l.ctx, func() { l.dataSpace().AddLogs(-1) })
 	for _, task := range []func(){l.host.run, l.writer.run, l.applier.run, l.watchCorruption} {
 		l.tasks.Add(1)
 		go func() {

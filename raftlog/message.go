@@ -84,7 +84,7 @@ func (h *host) encode(m *raftpb.Message) Message {
 	}
 	head = append(head, messageVersion, flags, byte(m.GetType()))
 	for _, v := range []uint64{
-		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetVote(), m.GetRejectHint(),
+		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), h.voteField(m), m.GetRejectHint(),
 		uint64(h.l.opt.Now().UnixMilli()),
 	} {
 		head = le.AppendUint64(head, v)

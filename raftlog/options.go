@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/duolog/duolog/internal/diskspace"
 )
 
 // Flush says what an acknowledgement promises.
@@ -79,6 +81,11 @@ type Options struct {
 
 	// Integrity records corrupt files; the logs of a node share it. Default: one for this log alone.
 	Integrity *Integrity
+
+	// Space monitors the disk; the logs of a node share it. Without it, a full disk stops the replica.
+	Space *diskspace.Monitor
+	// UseReserve exempts the log from flow control by disk space: it may use the whole reserve.
+	UseReserve bool
 
 	// Now is the wall clock. Default time.Now.
 	Now func() time.Time

@@ -17,7 +17,7 @@ var ErrPinned = packs.ErrPinned
 // before it dropped them: they are of no use, because more may be needed of the segment by now. Merged ones stay until the segments are packed
 // again; until then nobody looks for these segments there.
 func (l *Log) openPacks(generation int, seg *segment.Log, merged *sealed.Dir) (*packs.Set, error) {
-	set, err := packs.Open(l.cfg.FS, path.Join(l.generationDir(generation), "packs"), [16]byte(l.cfg.UID), merged)
+	set, err := packs.Open(l.opt.Space.Workspace(l.cfg.FS), path.Join(l.generationDir(generation), "packs"), [16]byte(l.cfg.UID), merged)
 	if errors.Is(err, packs.ErrDamaged) || errors.Is(err, sealed.ErrDamaged) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
@@ -34,6 +34,9 @@ func (l *Log) openPacks(generation int, seg *segment.Log, merged *sealed.Dir) (*
 	}
 	return set, nil
 }
+
+// PackOverhead is how many bytes a command takes in a pack in addition to its own.
+const PackOverhead = packs.Overhead
 
 // Settled is the last entry that the older of the two checkpoints has: segments up to there can be compacted and packed.
 func (l *Log) Settled() Index { return Index(l.seg().Limit()) }

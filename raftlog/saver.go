@@ -18,7 +18,8 @@ type saver struct {
 	failed  error
 	tasks   sync.WaitGroup
 	force   []chan error // who asked for a checkpoint
-	wanted  bool         // a snapshot needs one that is newer
+	wanted  bool         // a snapshot needs one that is newer, or the last attempt found no space
+	unsaved int64        // bytes of log that this attempt would have covered
 }
 
 // want asks for a checkpoint of what is applied now, because the newest one cannot be given to every member.
@@ -62,6 +63,7 @@ func (s *saver) begin(a *applier) error {
 	a.sinceFreeze = 0
 	s.mu.Lock()
 	s.running = true
+	bytes, s.unsaved = bytes+s.unsaved, 0
 	asked := s.force
 	s.force, s.wanted = nil, false
 	s.mu.Unlock()
@@ -73,9 +75,16 @@ func (s *saver) begin(a *applier) error {
 			a.unpublished.Add(-bytes)
 			a.l.inbox.wake.Notify()
 		}
+		retry := a.l.canRetryCheckpoint(err)
+		if retry {
+			a.l.warnSpace("checkpoint postponed: not enough free disk space", "err", err)
+			a.l.opt.Space.Wait(a.l.ctx)
+		}
 		s.mu.Lock()
 		s.running = false
-		if err != nil {
+		if retry {
+			s.wanted, s.unsaved = true, bytes
+		} else if err != nil {
 			s.failed = err
 		}
 		s.mu.Unlock()
@@ -88,7 +97,7 @@ func (s *saver) begin(a *applier) error {
 }
 
 // write publishes a checkpoint once the log is durable up to its index. A checkpoint that cannot be written stops the
-// replica: going on would let its restart grow without bound, on a disk that fails.
+// replica: going on would let its restart grow without bound, on a disk that fails. Only a full disk is waited for.
 func (s *saver) write(m checkpoint.Meta, frozen Frozen) error {
 	l := s.l
 	if l.seg().Durable() < m.Index {

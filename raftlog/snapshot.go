@@ -341,7 +341,7 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 	l.tasks.Add(1)
 	go func() {
 		defer l.tasks.Done()
-		p, err := l.pull(fetcher, ReplicaID(m.GetFrom()), m.Snapshot)
+		p, err := l.pull(fetcher, m)
 		if at := uint64(0); err == nil {
 			if at = l.forkedBehind(l.generationDir(p.generation)); at > 0 {
 				l.inbox.call(func() { l.host.forked(m, at) })
@@ -355,7 +355,7 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 		}
 		s.mu.Unlock()
 		if err != nil {
-			if l.ctx.Err() == nil {
+			if l.ctx.Err() == nil && !l.declining() {
 				l.logger.Warn("cannot pull a snapshot; the leader will offer it again", "index", meta.GetIndex(), "err", err)
 			}
 			return
@@ -387,17 +387,28 @@ func (s *snapshots) accepted(snap *raftpb.Snapshot) *prepared {
 }
 
 // pull copies and verifies a snapshot's files into the next generation.
-func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prepared, error) {
+func (l *Log) pull(from Fetcher, offered *raftpb.Message) (*prepared, error) {
 	var m manifest
-	if err := json.Unmarshal(snap.Data, &m); err != nil {
+	if err := json.Unmarshal(offered.Snapshot.Data, &m); err != nil {
 		return nil, fmt.Errorf("snapshot manifest: %w", err)
 	}
+	p, err := l.pullFiles(from, ReplicaID(offered.GetFrom()), offered.Snapshot, m)
+	if errors.Is(err, vfs.ErrNoSpace) {
+		l.declineSnapshot(m.Files, spaceReport(offered.GetVote())&reportReplaceable != 0, err)
+	}
+	return p, err
+}
+
+func (l *Log) pullFiles(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot, m manifest) (*prepared, error) {
 	p := &prepared{
 		generation: l.files.Load().generation + 1, index: snap.GetMetadata().GetIndex(), term: snap.GetMetadata().GetTerm(),
 	}
 	dir := l.generationDir(p.generation)
 	// An offer may come again with fewer segments, after a compaction: what was pulled then must not stay.
 	if err := l.beginPull(dir, fmt.Sprintf("%s-%08x", m.ID, crc32c.Sum(snap.Data))); err != nil {
+		return nil, err
+	}
+	if err := l.snapshotFits(l.missingBytes(dir, m.Files)); err != nil {
 		return nil, err
 	}
 	throttle := &throttle{perSecond: &l.pullRate}
@@ -500,6 +511,9 @@ func (l *Log) pullFile(from Fetcher, leader ReplicaID, dir string, f snapshotFil
 	for at < f.Bytes {
 		chunk := buf[:min(int64(len(buf)), f.Bytes-at)]
 		if err := t.wait(l.ctx.Done()); err != nil {
+			return err
+		}
+		if err := l.snapshotFits(int64(len(chunk))); err != nil {
 			return err
 		}
 		n, err := from.FetchFile(leader, f.Name, at, chunk)
@@ -686,7 +700,7 @@ func (h *host) resendSnapshots() {
 		if h.snapping == nil {
 			h.snapping = map[uint64]int{}
 		}
-		if h.snapping[id]++; h.snapping[id] > elections*h.l.opt.ElectionTicks {
+		if h.snapping[id]++; !h.declinedBy(id) && h.snapping[id] > elections*h.l.opt.ElectionTicks {
 			h.snapping[id] = 0
 			late = append(late, id)
 		}

@@ -137,8 +137,25 @@ func (s *Store) DropNewest() {
 	}
 }
 
-// Write publishes a checkpoint whose changes since the newest one records emits, each key at most once.
+// DropOlder removes the checkpoint before the newest one. It must not run concurrently with Write.
+func (s *Store) DropOlder() error {
+	s.mu.Lock()
+	s.kept = s.kept[:min(len(s.kept), 1)]
+	s.mu.Unlock()
+	return errors.Join(s.sweepDir(), s.fs.SyncDir(s.dir))
+}
+
+// Write publishes a checkpoint whose changes since the newest one records emits, each key at most once. After
+// vfs.ErrNoSpace the files of the attempt are removed, and Write may be called again.
 func (s *Store) Write(m Meta, records func(Emit) error) error {
+	err := s.write(m, records)
+	if errors.Is(err, vfs.ErrNoSpace) {
+		return errors.Join(err, s.sweepDir())
+	}
+	return err
+}
+
+func (s *Store) write(m Meta, records func(Emit) error) error {
 	var base []runInfo
 	if n := s.Newest(); n != nil {
 		if m.Index < n.Index {
@@ -180,6 +197,10 @@ func (s *Store) publish(m Meta, runs []runInfo) error {
 		s.kept = s.kept[:2]
 	}
 	s.mu.Unlock()
+	return s.sweepDir()
+}
+
+func (s *Store) sweepDir() error {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
 		return err

@@ -24,6 +24,9 @@ const (
 
 	mergedCommand = 60 // in front of a command's bytes
 	mergedRow     = 24
+
+	// Overhead is what a command takes in a merged pack in addition to its own bytes.
+	Overhead      = mergedCommand + mergedRow
 	mergedNote    = 24 // before the segments
 	mergedSegment = 64
 	runBytes      = 32 << 20
@@ -239,13 +242,14 @@ func (s *Set) Merge(infos []Info, fill func(add func(*Command) error) error, pub
 
 // replace has a merged pack count, and removes what it replaces.
 func (s *Set) replace(m *merged) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.cover(m)
+	old, err := s.cover(m)
+	return errors.Join(s.files.Remove(old...), err) // without mu: it syncs the log, and readers must not wait for that
 }
 
-// cover is replace. The caller holds mu.
-func (s *Set) cover(m *merged) error {
+// cover has a merged pack count, and returns the merged packs that it replaces.
+func (s *Set) cover(m *merged) ([]string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	within := func(i Info) bool { return m.from <= i.Sequence && i.Sequence <= m.to }
 	for _, p := range s.packs {
 		if within(p) && s.home[p.Sequence] == nil {
@@ -267,7 +271,7 @@ func (s *Set) cover(m *merged) error {
 	// While they are opened, newer ones are not looked at yet.
 	old := slices.DeleteFunc(s.files.Names(), func(name string) bool { return used[name] || m.Content != nil && name > m.Name })
 	s.handles.Forget(old...)
-	return errors.Join(s.files.Remove(old...), s.sweep())
+	return old, s.sweep()
 }
 
 // sweep removes single packs that a merged one has replaced. The caller holds mu.

@@ -66,7 +66,7 @@ func Open(fs vfs.FS, dir string, uid [16]byte, files *sealed.Dir) (*Set, error) 
 		}
 		m, err := newMerged(c)
 		if err == nil {
-			err = s.cover(m)
+			err = s.replace(m)
 		}
 		if err != nil {
 			return nil, err

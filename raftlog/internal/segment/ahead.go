@@ -1,6 +1,11 @@
 package segment
 
-import "sync"
+import (
+	"errors"
+	"sync"
+
+	"github.com/duolog/duolog/internal/vfs"
+)
 
 // zeroChunkBytes is how much is zeroed in one write: an append that catches up waits for one chunk at most.
 const zeroChunkBytes = 256 << 10
@@ -117,6 +122,9 @@ func (l *Log) writeZeros(z zeros) {
 	defer l.files.release(z.seg)
 	_, err = file.WriteAt(zeroChunk[:z.to-z.from], z.from)
 	l.worker.ahead.wrote()
+	if errors.Is(err, vfs.ErrNoSpace) {
+		return // the zeros are an optimization
+	}
 	if err == nil && z.last {
 		err = file.SyncData()
 	}

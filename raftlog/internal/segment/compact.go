@@ -87,12 +87,12 @@ func (l *Log) drop(s *segment) error {
 		return err
 	}
 	// A segment that was closed early leaves a file that is not written through.
-	file := spare{name: s.name + freshSuffix}
+	file := spare{name: s.name + freshSuffix, size: s.size}
 	if s.head.flags&flagWritten != 0 || s.end > s.size-s.size/16 {
-		file = spare{name: s.name + spareSuffix, written: true}
+		file = spare{name: s.name + spareSuffix, size: s.size, written: true}
 	}
 	wanted := false
-	if !busy && s.size == l.o.SegmentBytes {
+	if !busy && l.o.keepsSpare(s.size) {
 		var err error
 		if wanted, err = l.makeRoom(file); err != nil {
 			return err

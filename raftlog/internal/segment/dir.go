@@ -16,6 +16,7 @@ import (
 // spare is a file from which the next segment can be made.
 type spare struct {
 	name    string
+	size    int64
 	written bool // every block of it was written before
 }
 
@@ -34,8 +35,8 @@ func (s *spares) newName() string {
 	return strconv.FormatUint(s.named, 10) + freshSuffix
 }
 
-// take returns a spare file, a written one first.
-func (s *spares) take() (spare, bool) {
+// take returns a spare file of at least minSize bytes, a written one first.
+func (s *spares) take(minSize int64) (spare, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.files) == 0 {
@@ -43,6 +44,9 @@ func (s *spares) take() (spare, bool) {
 	}
 	i := max(0, slices.IndexFunc(s.files, func(f spare) bool { return f.written }))
 	got := s.files[i]
+	if got.size < minSize {
+		return spare{}, false
+	}
 	s.files = slices.Delete(s.files, i, i+1)
 	return got, true
 }
@@ -83,19 +87,19 @@ func (s *spares) count() int {
 	return len(s.files)
 }
 
-// makeSegment makes a segment file with header h, from a spare or new, and makes it durable, contents before name.
-func makeSegment(o *Options, h *header, size int64, pool *spares) (*segment, vfs.File, error) {
-	s := newSegment(baseName(h.first, h.sequence), size)
+// makeSegment makes a segment file with header h and space for need bytes of frames, from a spare or new, and makes it
+// durable, contents before name.
+func makeSegment(o *Options, h *header, need int64, pool *spares) (*segment, vfs.File, error) {
+	s := newSegment(baseName(h.first, h.sequence), 0)
 	s.last, s.end, s.lastTime = h.first-1, headerBytes, h.prevTime
-	temp, file, err := segmentFile(o, h, s, pool)
+	temp, file, err := segmentFile(o, h, s, wholeBlocks(headerBytes+need), pool)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, notAllocated(err)
 	}
-	_, err = file.WriteAt(h.encode(), 0)
-	if err == nil {
-		err = file.Sync()
+	if _, err = file.WriteAt(h.encode(), 0); err != nil {
+		return nil, nil, errors.Join(notAllocated(err), file.Close(), removeIfThere(o.FS, temp))
 	}
-	if err == nil {
+	if err = file.Sync(); err == nil {
 		err = o.FS.Rename(temp, path.Join(o.Dir, s.name+logSuffix))
 	}
 	if err == nil {
@@ -108,20 +112,24 @@ func makeSegment(o *Options, h *header, size int64, pool *spares) (*segment, vfs
 	return s, file, nil
 }
 
-// segmentFile opens a file of the right size under a name that is not a segment's.
-func segmentFile(o *Options, h *header, s *segment, pool *spares) (string, vfs.File, error) {
-	if s.size == o.SegmentBytes {
-		if old, ok := pool.take(); ok {
-			if old.written {
-				h.flags |= flagWritten
-			}
-			name := path.Join(o.Dir, old.name)
-			file, err := o.FS.OpenReadWrite(name)
-			return name, file, err
+// segmentFile opens a file of at least minSize bytes under a name that is not a segment's, and sets the size of s.
+func segmentFile(o *Options, h *header, s *segment, minSize int64, pool *spares) (string, vfs.File, error) {
+	if old, ok := pool.take(minSize); ok {
+		if s.size = old.size; old.written {
+			h.flags |= flagWritten
 		}
+		name := path.Join(o.Dir, old.name)
+		file, err := o.FS.OpenReadWrite(name)
+		return name, file, err
 	}
+	defer o.Space.Refresh()
 	name := path.Join(o.Dir, s.name+tempSuffix)
+	s.size = max(o.Space.Refresh().SegmentBytes(o.SegmentBytes), minSize)
 	file, err := newFile(o.FS, name, s.size)
+	if minSize = max(minSize, minSegmentBytes); errors.Is(err, vfs.ErrNoSpace) && s.size > minSize {
+		s.size = minSize
+		file, err = newFile(o.FS, name, s.size)
+	}
 	return name, file, err
 }
 
@@ -164,7 +172,7 @@ func list(fs vfs.FS, dir string) (listing, error) {
 		case strings.HasSuffix(name, tableSuffix):
 			l.tables = append(l.tables, name)
 		case strings.HasSuffix(name, spareSuffix), strings.HasSuffix(name, freshSuffix):
-			l.spares = append(l.spares, spare{name, strings.HasSuffix(name, spareSuffix)})
+			l.spares = append(l.spares, spare{name: name, written: strings.HasSuffix(name, spareSuffix)})
 		case strings.HasSuffix(name, tempSuffix):
 			l.rest = append(l.rest, name)
 		}
@@ -189,7 +197,7 @@ func tidy(o *Options, l listing) ([]spare, error) {
 		if err != nil {
 			return nil, err
 		}
-		if size == o.SegmentBytes && len(kept) < o.Spare {
+		if s.size = size; o.keepsSpare(size) && len(kept) < o.Spare {
 			kept = append(kept, s)
 		} else {
 			gone = append(gone, s.name)

@@ -6,7 +6,8 @@
 // Create makes a new log behind a base (index, term); Open recovers an existing one. One goroutine calls Append and Sync
 // (a second one may call Sync in between); everything else may be called from anywhere. Append returns after the write,
 // Sync makes it durable. A write or sync that failed fails the log for good: nothing is retried on the same file, and
-// only a new Open, which looks at what the disk holds, goes on.
+// only a new Open, which looks at what the disk holds, goes on. The exception is a write that finds the disk full: it can
+// wait for space (Options.AwaitSpace).
 //
 //	log, rec, err := segment.Open(segment.Options{FS: fs, Dir: dir, UID: uid}, segment.Floor{Index: 1, Term: 1})
 //	...

@@ -8,4 +8,13 @@ func newFileLock() fileLock { return make(fileLock, 1) }
 
 func (l fileLock) Lock() { l <- struct{}{} }
 
+func (l fileLock) TryLock() bool {
+	select {
+	case l <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 func (l fileLock) Unlock() { <-l }

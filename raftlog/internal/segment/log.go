@@ -63,7 +63,7 @@ func Create(o Options, index, term uint64, hard HardState) (*Log, error) {
 	}
 	l.spares.set(spares)
 	h := header{uid: o.UID, sequence: 1, first: index + 1, termBefore: term, hard: hard, created: l.nowMs(), bootID: o.BootID}
-	s, file, err := makeSegment(&l.o, &h, o.SegmentBytes, &l.spares)
+	s, file, err := makeSegment(&l.o, &h, 0, &l.spares)
 	if err != nil {
 		return nil, err
 	}

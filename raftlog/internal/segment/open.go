@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -142,6 +143,12 @@ func (l *Log) resume(f *found) error {
 			return err
 		}
 	}
+	// Starting a node takes a few blocks. On a full disk the preallocation may be the only place to get them from.
+	if l.o.Space.Refresh().Level >= diskspace.Full {
+		if err := l.shrinkTail(min(l.o.targetBytes(), (s.size-s.end)/2)); err != nil {
+			return err
+		}
+	}
 	return l.writeBoot(torn)
 }
 
@@ -169,12 +176,14 @@ func (l *Log) writeBoot(torn int64) error {
 	return l.Sync()
 }
 
-// writeClean syncs, and says so in a last frame.
+// writeClean syncs, and says so in a last frame if there is space for one.
 func (l *Log) writeClean() error {
 	if err := l.Sync(); err != nil {
 		return err
 	}
-	if err := l.writeOwn(typeClean, le.AppendUint64(nil, uint64(l.nowMs()))); err != nil {
+	if err := l.writeOwn(typeClean, le.AppendUint64(nil, uint64(l.nowMs()))); errors.Is(err, errNotAllocated) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	return l.Sync()

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -19,6 +20,11 @@ type Options struct {
 	// SegmentBytes is the size of a segment file, 8 KiB to 2 GiB; default 256 MiB. An entry that is larger gets a larger
 	// segment of its own.
 	SegmentBytes int64
+	// Space makes segments smaller than SegmentBytes on a small or nearly full disk. It may be nil.
+	Space *diskspace.Monitor
+	// AwaitSpace is called when a write fails for lack of space. The write is retried if it returns true. Otherwise,
+	// or if it is nil, the log fails.
+	AwaitSpace func(cause error) bool
 	// Spare is how many recycled files are kept; default 2, negative = none.
 	Spare int
 	// TailBytes bounds the payload bytes of the newest entries kept in memory; default 32 MiB, negative = none.

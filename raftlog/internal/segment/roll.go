@@ -1,13 +1,28 @@
 package segment
 
-import (
-	"errors"
-	"path"
-)
+import "errors"
 
 // roll closes the tail and starts a segment whose first entry is first and which has room for need bytes of frames. The
 // tail is synced before the new segment exists: so a segment that is followed by another one can't have a torn end.
+//
+// On a full disk it waits for space, holding writeMu only, so that segments can be dropped meanwhile.
 func (l *Log) roll(first uint64, firstTime int64, need int64) error {
+	for {
+		err := l.tryRoll(first, firstTime, need)
+		if !errors.Is(err, errNotAllocated) {
+			return err
+		}
+		if !l.o.awaitSpace(err) {
+			return l.fail(err)
+		}
+	}
+}
+
+// tryRoll is one attempt of roll. The log fails on every error except errNotAllocated.
+func (l *Log) tryRoll(first uint64, firstTime int64, need int64) error {
+	if err := l.usable(); err != nil {
+		return err
+	}
 	termBefore, err := l.Term(first - 1)
 	if err != nil {
 		return l.fail(err)
@@ -26,7 +41,10 @@ func (l *Log) roll(first uint64, firstTime int64, need int64) error {
 		prevTime: l.lastTime,
 	}
 	l.mu.RUnlock()
-	s, file, err := makeSegment(&l.o, &h, segmentSize(&l.o, need), &l.spares)
+	s, file, err := makeSegment(&l.o, &h, need, &l.spares)
+	if errors.Is(err, errNotAllocated) {
+		return err
+	}
 	if err != nil {
 		return l.fail(err)
 	}
@@ -36,11 +54,6 @@ func (l *Log) roll(first uint64, firstTime int64, need int64) error {
 	l.files.release(old.seg)
 	l.keepTable(old.seg, old.table)
 	return nil
-}
-
-// segmentSize is that of a segment with room for need bytes of frames.
-func segmentSize(o *Options, need int64) int64 {
-	return max(o.SegmentBytes, (headerBytes+need+headerBytes-1)/headerBytes*headerBytes)
 }
 
 // SetSegmentBytes changes Options.SegmentBytes for the segments to come. Spare files of another size go.
@@ -58,15 +71,7 @@ func (l *Log) SetSegmentBytes(n int64) error {
 	l.mu.Lock()
 	l.worker.prepared = 0
 	l.mu.Unlock()
-	for {
-		old, ok := l.spares.take()
-		if !ok {
-			return nil
-		}
-		if err := l.o.FS.Remove(path.Join(l.o.Dir, old.name)); err != nil {
-			return err
-		}
-	}
+	return l.removeSpares()
 }
 
 // startTail makes s, whose header is durable, the segment that is appended to.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/notify"
 )
 
@@ -112,7 +113,8 @@ func (l *Log) due() bool {
 // wantsSpare needs mu.
 func (l *Log) wantsSpare() bool {
 	seg := l.tail.seg
-	return l.o.Spare > 0 && seg.end > seg.size/2 && l.worker.prepared != seg.head.sequence && l.spares.count() == 0
+	return l.o.Spare > 0 && seg.end > seg.size/2 && l.worker.prepared != seg.head.sequence && l.spares.count() == 0 &&
+		l.o.Space.State().Level == diskspace.Normal
 }
 
 // nextJob decides what is to be done, nil for nothing. What it returns must be called before jobMu is given up.
@@ -158,7 +160,7 @@ func (l *Log) writeSidecar(job sidecarJob) {
 // trim gives back the space of a segment that was closed early. The header of the next segment, which is durable, says
 // where this one ends; nothing reads beyond. A file that is nearly full keeps its size, to be recycled.
 func (l *Log) trim(s *segment) error {
-	end := (s.end + headerBytes - 1) / headerBytes * headerBytes
+	end := wholeBlocks(s.end)
 	if s.size-end <= s.size/4 {
 		return nil
 	}
@@ -178,8 +180,9 @@ func (l *Log) trim(s *segment) error {
 // prepareSpare makes a file from which the next segment can be made without waiting for blocks. Roll makes one itself
 // where this fails.
 func (l *Log) prepareSpare() {
-	name := l.spares.newName()
-	file, err := newFile(l.o.FS, path.Join(l.o.Dir, name), l.o.SegmentBytes)
+	defer l.o.Space.Refresh()
+	name, size := l.spares.newName(), l.o.Space.Refresh().SegmentBytes(l.o.SegmentBytes)
+	file, err := newFile(l.o.FS, path.Join(l.o.Dir, name), size)
 	if err == nil {
 		err = file.Close()
 	}
@@ -187,5 +190,5 @@ func (l *Log) prepareSpare() {
 		l.o.Logger.Warn("no spare segment prepared", "dir", l.o.Dir, "error", err)
 		return
 	}
-	l.spares.put(spare{name: name})
+	l.spares.put(spare{name: name, size: size})
 }

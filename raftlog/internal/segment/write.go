@@ -1,6 +1,10 @@
 package segment
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/duolog/duolog/internal/vfs"
+)
 
 // write puts pieces at the tail's end, which they move to end: through the page cache, or past it. It needs writeMu.
 func (l *Log) write(pieces [][]byte, end int64) error {
@@ -17,8 +21,14 @@ func (l *Log) write(pieces [][]byte, end int64) error {
 		l.direct.stop()
 		l.worker.ahead.hold(false)
 	}
-	_, err := t.file.WriteVAt(pieces, t.seg.end)
-	return err
+	for {
+		// Copy-on-write file systems run out of space in spite of preallocation. Unlike a sync, a write can be
+		// repeated: it puts the same bytes at the same offset.
+		_, err := t.file.WriteVAt(pieces, t.seg.end)
+		if !errors.Is(err, vfs.ErrNoSpace) || !l.o.awaitSpace(err) {
+			return err
+		}
+	}
 }
 
 // leaveDirect goes back to the page cache: for good where the system has no direct writes, and for a while where it lacks memory or files.
