@@ -104,7 +104,7 @@ func (s *Store) Append(a Append) *Pending {
 		c.Lane = laneOf(a.Queue)
 	}
 	c.Memory = a.Memory
-	return s.pending(s.propose(c), a.Queue)
+	return s.submit(c, a.Queue, part[:])
 }
 
 // laneOf is never 0. Queues that share a lane lose nothing but their place side by side.
@@ -130,7 +130,7 @@ func (s *Store) schedule(a *Append) *Pending {
 	}
 	c := state.Propose(&cmd)
 	c.Memory = a.Memory
-	return s.pending(s.propose(c), a.Queue)
+	return s.submit(c, a.Queue, parts)
 }
 
 // appendOnce hands a command to the log that is void if it was done before. The batches are copied.
@@ -165,10 +165,8 @@ func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err
 	if size > s.options.Log.CommandBytes {
 		return 0, fmt.Errorf("%d bytes, at most %d: %w", size, s.options.Log.CommandBytes, ErrTooLarge)
 	}
-	if s.cfg.Disk != nil {
-		if err := s.cfg.Disk(); err != nil {
-			return records, err
-		}
+	if err := s.admit(a.Queue, parts, size); err != nil {
+		return records, err
 	}
 	return records, a.Once.check()
 }
@@ -209,6 +207,21 @@ func (s *Store) checkDue(due int64) error {
 
 // propose hands a command to the log, and waits for room in it if need be.
 func (s *Store) propose(c raftlog.Command) *raftlog.Ticket {
+	t, _ := s.proposeIf(c, func() error { return nil })
+	return t
+}
+
+// submit proposes a checked append. The disk may fill while it waits, so it has to be admitted again afterwards.
+func (s *Store) submit(c raftlog.Command, q message.Queue, parts []Part) *Pending {
+	t, err := s.proposeIf(c, func() error { return s.admit(q, parts, c.Size()) })
+	if err != nil {
+		return &Pending{queue: q, err: err}
+	}
+	return s.pending(t, q)
+}
+
+// proposeIf is propose with a check that runs after each wait. It returns the check's error.
+func (s *Store) proposeIf(c raftlog.Command, check func() error) (*raftlog.Ticket, error) {
 	t := s.log.Propose(c)
 	for isFull(t) {
 		s.counters.slowed.Inc()
@@ -216,11 +229,14 @@ func (s *Store) propose(c raftlog.Command) *raftlog.Ticket {
 		err := s.log.WaitRoom(ctx)
 		cancel()
 		if err != nil {
-			return t
+			return t, nil
+		}
+		if err := check(); err != nil {
+			return nil, err
 		}
 		t = s.log.Propose(c)
 	}
-	return t
+	return t, nil
 }
 
 func isFull(t *raftlog.Ticket) bool {

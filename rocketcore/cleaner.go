@@ -46,6 +46,7 @@ type Cleaner struct {
 	mu      sync.Mutex
 	paid    time.Time     // when all that was read and written is paid for, at the bound
 	running int           // threads
+	debt    int64         // disk space that compaction has taken and not returned; see Store.mayContinue
 	looked  time.Time     // at the idle processors
 	worked  time.Duration // by all threads, since then
 	share   float64       // of its time in which a thread works
@@ -77,6 +78,8 @@ type cleanerThread struct {
 	cleaner *Cleaner
 	memory  int64 // its part
 	weight  int64
+	urgent  bool  // the disk is full: it does not yield the processors to clients
+	free    int64 // disk space at the last call of Store.mayContinue
 	began   time.Time
 	resumed time.Time
 	owed    time.Duration // rest that it did not take yet
@@ -114,7 +117,9 @@ func (t *cleanerThread) pay(ctx context.Context, bytes int) error {
 	worked := now.Sub(t.resumed)
 	wait, share := t.cleaner.charge(now, worked, bytes)
 	share = max(share, leastShare*math.Exp2(float64(min(now.Sub(t.began)/time.Minute, 4))))
-	t.owed += time.Duration(float64(worked) * (1/share - 1))
+	if !t.urgent {
+		t.owed += time.Duration(float64(worked) * (1/share - 1))
+	}
 	t.resumed = now
 	if wait = max(wait, t.owed); wait < burst {
 		return ctx.Err()

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/internal/diskspace"
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/rocketcore/internal/cleaner"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
 	"github.com/duolog/duolog/rocketcore/internal/index"
@@ -25,28 +27,34 @@ type compaction struct {
 	round  sync.Mutex              // held during a round; guards the next
 	queues map[uint64]*uncompacted // by their numbers
 
-	mu      sync.Mutex
-	failed  map[uint64]string  // why the last attempt failed, by the queue's number
-	backlog map[uint64]Backlog // of compacted queues, by their numbers
-	looked  time.Time          // when it was looked for them, or the store opened
+	now notify.Signal // starts a round
+
+	mu          sync.Mutex
+	running     bool
+	pausedUntil time.Time          // disk pressure starts no round before
+	failed      map[uint64]string  // why the last attempt failed, by the queue's number
+	backlog     map[uint64]Backlog // of compacted queues, by their numbers
+	looked      time.Time          // when it was looked for them, or the store opened
 }
 
 func (c *compaction) init(shared *Cleaner) {
 	if shared == nil {
 		shared = NewCleaner(CleanerOptions{})
 	}
-	c.cleaner, c.failed, c.looked = shared, map[uint64]string{}, time.Now()
+	c.cleaner, c.failed, c.looked, c.now = shared, map[uint64]string{}, time.Now(), notify.NewSignal()
 }
 
 // uncompacted is what is known of a queue's part that was never compacted: the log has it. Segments are those that Kafka would have; the
 // last one is open.
 type uncompacted struct {
-	from   message.Offset
-	next   message.Offset // where it was looked at to
-	first  int64          // log time of its first record
-	closed message.Offset // where the open segment begins
-	begun  int64          // log time of the first record there
-	bytes  int64          // of the open segment
+	from    message.Offset
+	next    message.Offset // where it was looked at to
+	first   int64          // log time of its first record
+	closed  message.Offset // where the open segment begins
+	begun   int64          // log time of the first record there
+	bytes   int64          // of the open segment
+	newest  message.Offset // where the last batch begins
+	scanned message.Offset // the last compaction knew the keys below it
 }
 
 // take adds the next batch.
@@ -61,7 +69,7 @@ func (u *uncompacted) take(e *index.Entry, time int64, maxBytes, maxSpan int64) 
 		u.begun = time
 	}
 	u.bytes += int64(e.Size)
-	u.next = message.Offset(e.End())
+	u.newest, u.next = message.Offset(e.Base), message.Offset(e.End())
 }
 
 // keepCompact is the goroutine that compacts.
@@ -73,9 +81,9 @@ func (s *Store) keepCompact() {
 		case <-s.ctx.Done():
 		case <-o.replaced:
 		case <-pulse.c:
-			if err := s.Compact(s.ctx); err != nil && s.ctx.Err() == nil {
-				s.logger.Warn("queues could not be compacted; it is tried again", "err", err)
-			}
+			s.pacedRound()
+		case <-s.compaction.now:
+			s.pacedRound()
 		}
 		pulse.stop()
 		if s.ctx.Err() != nil {
@@ -203,9 +211,10 @@ func (m *machine) noteFiles(v *view, now state.Compacted) {
 
 // dueQueue is a queue that is to be compacted.
 type dueQueue struct {
-	key message.Queue
-	id  uint64
-	to  message.Offset
+	key    message.Queue
+	id     uint64
+	to     message.Offset
+	scanTo message.Offset // keys are read up to here; at least to
 	Backlog
 	policy CompactionPolicy
 }
@@ -222,8 +231,11 @@ func (s *Store) compactable() (due []dueQueue, failed error) {
 		}
 		err := s.withView(k, func(v *view) error {
 			u := c.queues[v.id]
-			if u == nil || u.from != v.logged {
-				u = &uncompacted{from: v.logged, next: v.logged, closed: v.logged}
+			if u == nil {
+				u = &uncompacted{from: -1}
+			}
+			if u.from != v.logged {
+				u = &uncompacted{from: v.logged, next: v.logged, closed: v.logged, scanned: u.scanned}
 			}
 			seen[v.id], backlog[v.id] = u, Backlog{}
 			if v.start == v.end {
@@ -251,29 +263,43 @@ func (s *Store) isDue(v *view, u *uncompacted, p *RetentionPolicy, now int64, d 
 	if err := s.follow(v, u, p); err != nil {
 		return false, err
 	}
-	if d.to = max(min(u.closed, v.stable), v.logged); p.Compact.MinLag > 0 && d.to > v.logged {
+	level, limit := s.space().State().Level, v.stable
+	if level == diskspace.Normal {
+		limit = min(limit, u.closed)
+	}
+	if p.Compact.MinLag > 0 && limit > v.logged {
 		young, _, err := s.offsetAtStoreTime(v, now-p.Compact.MinLag.Milliseconds()+1)
 		if err != nil {
 			return false, err
 		}
-		d.to = max(min(d.to, young), v.logged)
+		limit = min(limit, young)
 	}
-	if d.to > v.logged {
-		before, err := s.loggedBefore(v, v.logged)
-		if err != nil {
+	if level > diskspace.Normal {
+		if due, err := s.dueForSpace(v, u, limit, level, d); due || err != nil {
+			return due, err
+		}
+	}
+	d.to = max(min(limit, u.closed), v.logged)
+	if d.scanTo = d.to; d.to > v.logged {
+		var err error
+		if d.Backlog, err = s.backlog(v, d.to); err != nil {
 			return false, err
 		}
-		until, err := s.loggedBefore(v, d.to)
-		if err != nil {
-			return false, err
-		}
-		d.Bytes = until - before
-		d.Ratio = float64(d.Bytes) / float64(d.Bytes+v.compacted.Left)
 		if d.Ratio > p.Compact.MinDirtyRatio || p.Compact.MaxLag > 0 && u.first < now-p.Compact.MaxLag.Milliseconds() {
 			return true, nil
 		}
 	}
 	return s.hasOldTombstones(v, now, p.Compact.DeleteRetention.Milliseconds()), nil
+}
+
+// backlog measures the part of a queue below an offset that was never compacted.
+func (s *Store) backlog(v *view, to message.Offset) (Backlog, error) {
+	before, err := s.loggedBefore(v, v.logged)
+	if err != nil {
+		return Backlog{}, err
+	}
+	until, err := s.loggedBefore(v, to)
+	return Backlog{Bytes: until - before, Ratio: float64(until-before) / float64(until-before+v.compacted.Left)}, err
 }
 
 // hasOldTombstones says that tombstones may go. A queue is not written anew for each of them: those that come in the course of their
@@ -330,41 +356,62 @@ func (s *Store) compactQueue(ctx context.Context, d *dueQueue) error {
 		return err
 	}
 	defer thread.end()
-	v, err := s.machine.view(d.key)
-	if err != nil || v.id != d.id || v.start >= d.to {
-		return nil // it is gone, or what was to be compacted is
-	}
+	disk := s.space().Refresh()
+	thread.urgent, thread.free = disk.Level >= diskspace.Full, disk.Free
+	err = s.compactWithinSpace(ctx, thread, *d)
+	s.releaseReplaced(ctx)
+	_ = s.mayContinue(thread) // accounts for the last piece
+	return err
+}
+
+// compactRange rewrites a queue from an offset up to d.to. Scanned says that all keys were read.
+func (s *Store) compactRange(ctx context.Context, thread *cleanerThread, v *view, d *dueQueue, from message.Offset) (scanned bool, err error) {
 	if err := s.trimFiles(v.key, v.id); err != nil { // there may be no gap between the files and what is written
-		return err
+		return true, err
 	}
 	began, now := time.Now(), s.log.LogTime()
 	last := uint64(0)
 	source := func(want func(cleaner.Stub) bool, visit func(*compacted.Batch) error) error {
-		return s.eachStored(&v, d.to, &last, want, visit)
+		return s.eachStored(v, d.scanTo, &last, want, visit)
 	}
 	if s.cfg.InjectedFaults.EarlyTombstones {
 		d.policy.DeleteRetention = 0
 	}
 	round, err := cleaner.Scan(ctx, source, cleaner.Options{
 		From: int64(v.start), Now: now, DeleteRetention: d.policy.DeleteRetention.Milliseconds(), Memory: thread.memory,
-		FS: s.cfg.FS, Temporary: path.Join(s.cfg.Dir, compactionTemporary), Pay: thread.pay,
+		FS: s.space().Workspace(s.cfg.FS), Temporary: path.Join(s.cfg.Dir, compactionTemporary), Pay: thread.pay,
 	})
-	if err == nil {
-		span := compacted.Span{Queue: v.id, From: int64(v.start), To: int64(d.to), Made: now, Last: last}
-		err = v.files.Write(span, func(add func(*compacted.Batch) error) error { return round.Copy(source, add) }, ctx.Err)
+	if scanned = err == nil; scanned {
+		pieces := &outputPieces{store: s, thread: thread, view: v}
+		if from == v.start {
+			pieces.old = v.files.Parts(v.id)
+		}
+		span := compacted.Span{
+			Queue: v.id, From: int64(from), To: int64(d.to), Made: now, Last: last,
+			Split: pieces.split, Sealed: func() error { return pieces.sealed(ctx) },
+		}
+		err = v.files.Write(span, func(add func(*compacted.Batch) error) error {
+			return round.Copy(source, func(b *compacted.Batch) error {
+				if b.End() <= span.From || b.Base >= span.To {
+					return nil
+				}
+				return add(b)
+			})
+		}, ctx.Err)
 		err = errors.Join(err, round.Close())
 	}
-	if err != nil && s.machine.moved(&v, v.start) {
-		return nil // retention passed the queue's beginning, or a snapshot replaced the log
+	if err != nil && !lacksSpace(err) && s.machine.moved(v, v.start) {
+		d.scanTo = 0        // nothing is known to be done
+		return scanned, nil // retention passed the queue's beginning, or a snapshot replaced the log
 	}
 	if err == nil {
-		err = s.noteFiles(&v)
+		err = s.noteFiles(v)
 	}
 	if err != nil {
-		return fmt.Errorf("compact queue %s up to offset %d: %w", d.key, d.to, s.fromFiles(err))
+		return scanned, fmt.Errorf("compact queue %s up to offset %d: %w", d.key, d.to, s.fromFiles(err))
 	}
 	s.counters.compacted(round, time.Since(began), s.log.LogTime())
-	return nil
+	return true, nil
 }
 
 // compactionTemporary is where the keys go that find no room in memory. It is no more than that: what a crash leaves is written over.

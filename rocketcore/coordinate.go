@@ -16,6 +16,7 @@ type Change struct {
 	term uint64
 	// commits are those whose later, unanswered ones are void.
 	commits []state.OffsetKey
+	steps   int
 	err     error
 }
 
@@ -82,7 +83,10 @@ func (c *Change) proposal() raftlog.Command {
 	return raftlog.Command{Kind: state.KindCoordinate, Version: state.Version, Body: c.body}
 }
 
-func (c *Change) step(s state.Step) { c.body = state.AppendStep(c.body, &s) }
+func (c *Change) step(s state.Step) {
+	c.steps++
+	c.body = state.AppendStep(c.body, &s)
+}
 
 func (c *Change) fail(err error) {
 	if c.err == nil {
@@ -112,6 +116,10 @@ func (s *Store) Coordinate(ctx context.Context, c *Change) error {
 	}
 	if len(c.body) > s.options.Log.CommandBytes {
 		return fmt.Errorf("a change of %d bytes, at most %d: %w", len(c.body), s.options.Log.CommandBytes, ErrTooLarge)
+	}
+	// Offset commits never stop coming, so they must not use up the space that deleting data takes.
+	if err := s.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {
+		return fmt.Errorf("commit offsets: %w", err)
 	}
 	s.dropDeferred(c.commits)
 	proposal := c.proposal()

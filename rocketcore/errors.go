@@ -107,12 +107,23 @@ func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 // DiskFullError is ErrDiskFull in the words that users see.
 type DiskFullError struct {
 	UsedPercent, LimitPercent int
+	// Reserve is set if the reserve is the limit that was reached, and Free is what is left then.
+	Free, Reserve int64
+	// Replicas says that the full disks are those of followers that a quorum needs.
+	Replicas bool
 	// Reclaimable is how many bytes retention may drop, oldest first; negative if that is not known.
 	Reclaimable int64
 }
 
 func (e *DiskFullError) Error() string {
+	if e.Replicas {
+		return "writes stopped: too few replicas have free disk space"
+	}
 	text := fmt.Sprintf("writes stopped: data dir is %d %% full, limit %d %% (log.disk.high.watermark)", e.UsedPercent, e.LimitPercent)
+	if e.Reserve > 0 {
+		text = fmt.Sprintf("writes stopped: data dir has %s free, %s are reserved (log.disk.reserve.bytes)",
+			formatBytes(e.Free), formatBytes(e.Reserve))
+	}
 	if e.Reclaimable >= 0 {
 		text += "; oldest data that retention may drop: " + formatBytes(e.Reclaimable)
 	}

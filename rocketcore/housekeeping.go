@@ -23,6 +23,8 @@ func (s *Store) keepHouse() {
 		case <-retention.c:
 			err = s.Retain(s.ctx)
 			retention.next()
+		case <-s.retainNow:
+			err = s.trimExpired(s.ctx)
 		case <-s.relimited:
 			if now := s.limits.Load().RetentionInterval; now != retention.interval {
 				retention.stop()

@@ -72,6 +72,9 @@ func (s *Store) checkCommit(group string, p *CommittedOffset) error {
 
 // commit proposes commits, all of them before it waits for any.
 func (s *Store) commit(ctx context.Context, commits []state.Commit) error {
+	if err := s.admitToReserve(); err != nil && len(commits) > 0 {
+		return fmt.Errorf("commit offsets: %w", err)
+	}
 	var waits []func() error
 	for len(commits) > 0 {
 		n, bytes := 0, 0

@@ -42,7 +42,7 @@ type Config struct {
 	MergePacks func() bool
 	// NumberChanges says the same of checkpoints with the numbers of changes (GroupChange).
 	NumberChanges func() bool
-	// Disk, if set, is asked before every append and returns a *DiskFullError while writes must stop. It must be fast.
+	// Disk, if set, is asked before every append and returns a *DiskFullError while ordinary writes must stop. It must be fast.
 	Disk    func() error
 	Metrics *metrics.Registry // may be nil
 	// LogMetrics is where the shard's log counts: a view of the same registry with a label that names it. May be nil.
@@ -58,6 +58,7 @@ type Store struct {
 	options   Options
 	limits    atomic.Pointer[Limits]
 	relimited notify.Signal // keepHouse shall look at limits
+	retainNow notify.Signal // keepHouse shall run retention
 	logger    *slog.Logger
 	machine   *machine
 	log       *raftlog.Log
@@ -109,7 +110,7 @@ func newStore(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, options: cfg.Options, logger: cfg.Logger, readers: make(chan struct{}, cfg.Options.Readers),
 		decoded: newDecodeCache(cfg.Options.DecodeCacheBytes), decoding: semaphore.NewWeighted(cfg.Options.DecodeBytes),
-		decodingLarge: make(chan struct{}, 1), relimited: notify.NewSignal(),
+		decodingLarge: make(chan struct{}, 1), relimited: notify.NewSignal(), retainNow: notify.NewSignal(),
 	}
 	s.limits.Store(cfg.Options.limits())
 	s.counters = newCounters(cfg.Metrics)
@@ -146,6 +147,7 @@ func (s *Store) open() error {
 	s.reclaimer = reclaim.New(reclaim.Config{
 		Log: s.log, Index: s.machine.index, Keys: s.keys, State: func() *state.State { return s.machine.state }, Feed: &s.machine.space,
 		Guard: s.machine.mu.RLocker(), Prune: s.machine.prune, Metrics: s.cfg.Metrics, Merge: s.cfg.MergePacks, Keeps: s.keeps,
+		Space: s.space(),
 	})
 	if err := s.dropFiles(); err != nil {
 		return err

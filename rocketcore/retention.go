@@ -52,13 +52,17 @@ const trimsPerCommand = 1024
 // Retain runs one round of retention now: a leader moves the starts of queues as their policies ask, and every replica gives
 // back segments in which nothing, or hardly anything, is kept. It runs by itself every Options.RetentionInterval.
 func (s *Store) Retain(ctx context.Context) error {
+	return errors.Join(s.trimExpired(ctx), s.reclaimer.Free(), s.reclaimer.Pack(ctx))
+}
+
+// trimExpired has a leader move the starts of queues.
+func (s *Store) trimExpired(ctx context.Context) error {
 	s.retaining.Lock()
 	defer s.retaining.Unlock()
-	var failed error
-	if s.cfg.Retention != nil && s.log.IsLeader() {
-		failed = s.retainQueues(ctx)
+	if s.cfg.Retention == nil || !s.log.IsLeader() {
+		return nil
 	}
-	return errors.Join(failed, s.reclaimer.Free(), s.reclaimer.Pack(ctx))
+	return s.retainQueues(ctx)
 }
 
 // keeps says how long a queue keeps its records, and how many bytes; 0: there is no bound.

@@ -15,6 +15,11 @@ type Span struct {
 	// Last is the newest entry of the log that was looked at: the one that brought the record before To. A batch went because of what an
 	// entry up to there says.
 	Last uint64
+	// Split, if set, can end a file before it is full. It is called for every batch, with the batch's base offset and
+	// the size that the file would have with it.
+	Split func(size, base int64) bool
+	// Sealed, if set, is called between two files. Its error ends the write.
+	Sealed func() error
 }
 
 // ErrOrder says that batches, or ranges, were not given in order.
@@ -74,9 +79,16 @@ func (w *writer) add(b *Batch) error {
 	if b.Base < w.next || b.End() <= w.span.From || b.Base >= w.span.To || b.Count <= 0 || b.Count >= 1<<countBits || int64(b.Position) <= w.after {
 		return fmt.Errorf("%d offsets from %d on at position %s: %w", b.Count, b.Base, b.Position, ErrOrder)
 	}
-	if w.now.batches > 0 && w.file.Bytes()+int64(len(b.Append)) > w.set.options.FileBytes {
+	size := w.file.Bytes() + int64(len(b.Append))
+	split := w.span.Split != nil && w.span.Split(size, b.Base)
+	if w.now.batches > 0 && (split || size > w.set.options.FileBytes) {
 		if err := w.finish(b.Base); err != nil {
 			return err
+		}
+		if w.span.Sealed != nil {
+			if err := w.span.Sealed(); err != nil {
+				return err
+			}
 		}
 		w.span.From = b.Base
 		if err := w.begin(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 )
@@ -22,7 +23,7 @@ import (
 const (
 	// packShare is the part of segments, or of a pack, that must not be needed for the rest to be copied: a quarter.
 	packShare = 4
-	// packBytes bounds what is put into one pack.
+	// packBytes bounds what is packed at once. diskspace.State.PieceBytes bounds one pack.
 	packBytes = 1 << 30
 	// packGrowth is how much larger a pack may be than what is put behind it, to be copied with that.
 	packGrowth = 2
@@ -37,7 +38,7 @@ const (
 )
 
 // survey is what was needed of a segment when so much had been freed, and the log time at which a quarter of that goes by its age.
-type survey struct{ live, freed, until int64 }
+type survey struct{ live, batches, freed, until int64 }
 
 // unit is what can be packed: a segment of the log, or what a pack has.
 type unit struct {
@@ -63,6 +64,7 @@ func (u *unit) worn() bool {
 // Pack puts what is needed of the log's first segments into packs, where it pays, makes packs smaller, and puts small ones together.
 func (r *Reclaimer) Pack(ctx context.Context) error {
 	defer r.begin()()
+	var noSpace error
 	for _, choose := range []func(next uint64) (*unit, error){r.ripe, r.worn, r.small} {
 		for next := uint64(0); ; { // what lies before segment next was packed in this round
 			if ctx.Err() != nil {
@@ -75,13 +77,15 @@ func (r *Reclaimer) Pack(ctx context.Context) error {
 			if chosen == nil {
 				break
 			}
-			if err := r.pack(chosen.segments); err != nil {
+			if err := r.pack(chosen.segments); errors.Is(err, vfs.ErrNoSpace) {
+				noSpace = err // others may fit
+			} else if err != nil {
 				return ignorePinned(err)
 			}
 			next = chosen.segments[len(chosen.segments)-1].Sequence + 1
 		}
 	}
-	return nil
+	return noSpace
 }
 
 // PackAll packs all segments that can be, and all packs anew, however much is needed of them: tests want nothing to depend on it.
@@ -149,7 +153,7 @@ func (r *Reclaimer) withPacks(packs []unit, group *unit) *unit {
 	for i := len(packs) - 1; i >= 0; i-- {
 		front := packs[i]
 		if group != nil {
-			if front.live > packGrowth*max(group.live, leastPack) || front.live+group.live > packBytes {
+			if front.live > packGrowth*max(group.live, leastPack) || front.live+group.live > r.cfg.Space.State().PieceBytes() {
 				break
 			}
 			front.segments = slices.Clone(front.segments)
@@ -230,7 +234,7 @@ func (r *Reclaimer) freed() int64 {
 // estimate is what queues keep of a segment, or was found to be needed when it was looked at last, unless that is too long ago.
 func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
 	freed := r.freed()
-	if v, ok := r.surveys[g.Sequence]; ok && freed-v.freed < g.Bytes/surveyShare {
+	if v, ok := r.surveys[g.Sequence]; ok && freed-v.freed < g.Bytes/r.surveyShare {
 		return v, nil
 	}
 	v := survey{freed: freed, until: math.MaxInt64}
@@ -240,6 +244,7 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
 			bytes := run.Bytes * (run.End - max(run.Base, start)) / (run.End - run.Base)
 			kept[r.keptUntil(g, &run)] += bytes
 			v.live += bytes
+			v.batches += int64(run.Count) * (run.End - max(run.Base, start)) / (run.End - run.Base)
 		}
 		return true
 	})
@@ -279,20 +284,45 @@ func (r *Reclaimer) keptUntil(g *raftlog.SegmentInfo, run *index.Run) int64 {
 	return until
 }
 
-// pack puts what is needed of segments that lie side by side into one pack, or into one for each while programs run in the cluster that don't
-// know merged ones. A segment of which nothing is needed gets none.
+// pack puts what is needed of segments that lie side by side into packs. It frees the segments of each pack before it
+// writes the next one, so it needs space for one only.
 func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
-	needed, bytes := map[uint64]*liveRecords{}, int64(0)
+	needed, first, bytes := map[uint64]*liveRecords{}, 0, int64(0)
 	for i := range segments {
-		freed := r.freed()
-		n, err := r.liveRecords(index.Segment{Sequence: segments[i].Sequence, First: uint64(segments[i].First), Last: uint64(segments[i].Last)})
+		n, err := r.survey(&segments[i])
 		if err != nil {
-			return fmt.Errorf("look for what is needed of segment %d: %w", segments[i].Sequence, err)
+			return err
 		}
-		v := r.surveys[segments[i].Sequence]
-		r.surveys[segments[i].Sequence] = survey{n.bytes, freed, v.until}
+		// A merged pack is removed only when all of its segments are replaced.
+		sameFile := i > 0 && segments[i].Merged > 0 && segments[i].Merged == segments[i-1].Merged
+		if bytes > 0 && !sameFile && bytes+n.bytes > r.cfg.Space.Refresh().PieceBytes() {
+			if err := r.packPiece(segments[first:i], needed, bytes); err != nil {
+				return err
+			}
+			needed, first, bytes = map[uint64]*liveRecords{}, i, 0
+		}
 		needed[segments[i].Sequence] = n
 		bytes += n.bytes
+	}
+	return r.packPiece(segments[first:], needed, bytes)
+}
+
+// survey finds exactly what is needed of a segment, and corrects the estimate.
+func (r *Reclaimer) survey(g *raftlog.SegmentInfo) (*liveRecords, error) {
+	freed := r.freed()
+	n, err := r.liveRecords(index.Segment{Sequence: g.Sequence, First: uint64(g.First), Last: uint64(g.Last)})
+	if err != nil {
+		return nil, fmt.Errorf("look for what is needed of segment %d: %w", g.Sequence, err)
+	}
+	r.surveys[g.Sequence] = survey{live: n.bytes, batches: int64(len(n.at)), freed: freed, until: r.surveys[g.Sequence].until}
+	return n, nil
+}
+
+// packPiece writes one pack, or one for each segment while programs run in the cluster that don't know merged ones. A
+// segment of which nothing is needed gets none.
+func (r *Reclaimer) packPiece(segments []raftlog.SegmentInfo, needed map[uint64]*liveRecords, bytes int64) error {
+	if !r.cfg.Space.Refresh().FitsWork(bytes) {
+		return fmt.Errorf("pack %d bytes from segment %d on: %w", bytes, segments[0].Sequence, vfs.ErrNoSpace)
 	}
 	if err := r.write(segments, needed); err != nil {
 		return fmt.Errorf("pack segments %d to %d: %w", segments[0].Sequence, segments[len(segments)-1].Sequence, err)

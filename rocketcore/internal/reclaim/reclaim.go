@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
@@ -26,7 +27,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Config names the shard's parts. All fields but Merge, Keeps and Metrics are needed.
+// Config names the shard's parts. All fields but Merge, Keeps, Space and Metrics are needed.
 type Config struct {
 	Log   *raftlog.Log
 	Index *index.Set
@@ -41,6 +42,8 @@ type Config struct {
 	Keeps func(message.Queue) (age time.Duration, bytes int64)
 	// Prune forgets what was only needed for entries below one.
 	Prune func(entry uint64)
+	// Space bounds the size of packs.
+	Space *diskspace.Monitor
 
 	Metrics *metrics.Registry
 }
@@ -67,7 +70,9 @@ type Reclaimer struct {
 	cfg                Config
 	packs, packedBytes metrics.Counter
 
-	mu      sync.Mutex               // held during a round; guards the rest
+	// round is held during a round and guards the rest. It is a channel because it is held across file operations,
+	// which take virtual time in a simulation.
+	round   chan struct{}
 	queues  map[uint64]message.Queue // by their numbers, as this round has found them; nil: not looked for yet
 	dead    uint64                   // segments below it hold nothing that is kept
 	segment uint64                   // of the probe, 0: none
@@ -76,13 +81,14 @@ type Reclaimer struct {
 	referred map[uint64]uint64
 
 	// What packs are decided by.
-	surveys map[uint64]survey
+	surveys     map[uint64]survey
+	surveyShare int64 // of this round
 }
 
 // New returns a Reclaimer that has not looked at anything yet.
 func New(cfg Config) *Reclaimer {
 	return &Reclaimer{
-		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{},
+		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{}, round: make(chan struct{}, 1),
 		packs:       cfg.Metrics.Counter("duolog_core_packs_total", "Packs that were made of what is needed of segments, and made anew."),
 		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total", "Bytes of batches that were copied into packs."),
 	}
@@ -90,10 +96,11 @@ func New(cfg Config) *Reclaimer {
 
 // begin begins a round, which ends with the function that it returns.
 func (r *Reclaimer) begin() (end func()) {
-	r.mu.Lock()
+	r.round <- struct{}{}
+	r.surveyShare = surveyShare
 	return func() {
 		r.queues = nil
-		r.mu.Unlock()
+		<-r.round
 	}
 }
 

@@ -1,0 +1,185 @@
+package rocketcore
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/duolog/duolog/internal/diskspace"
+	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/rocketcore/internal/compacted"
+	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// Compaction under disk pressure. It starts at once and includes the queue's active segment. It writes in pieces, and
+// frees what each piece replaces before it writes the next, so it needs much less free space than the queue's size.
+
+const (
+	// lowSpaceDirtyRatio caps min.cleanable.dirty.ratio while the disk is nearly full. On a full disk any new record
+	// counts, because a few tombstones may free most of a queue.
+	lowSpaceDirtyRatio = 0.05
+	// failedRoundPause keeps a round that finds no space from reading the same queues all the time.
+	failedRoundPause = 5 * time.Second
+)
+
+// hurry starts a round unless one is running or has just ended.
+func (c *compaction) hurry() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.running && !time.Now().Before(c.pausedUntil) && c.cleaner.options.Load().Backoff > 0 {
+		c.now.Notify()
+	}
+}
+
+// pacedRound runs a round of compaction. Disk pressure does not start the next one for as long as this one took.
+func (s *Store) pacedRound() {
+	c := &s.compaction
+	c.mu.Lock()
+	c.running = true
+	c.mu.Unlock()
+	began := time.Now()
+	err := s.Compact(s.ctx)
+	pause := time.Since(began)
+	if err != nil && s.ctx.Err() == nil {
+		pause += failedRoundPause
+		s.logger.Warn("queues could not be compacted; it is tried again", "err", err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running, c.pausedUntil = false, time.Now().Add(pause)
+}
+
+// dueForSpace reports whether disk pressure calls for compacting a queue, and sets the range if so. Records from limit
+// on belong to open transactions or are younger than min.compaction.lag.ms.
+func (s *Store) dueForSpace(v *view, u *uncompacted, limit message.Offset, level diskspace.Level, d *dueQueue) (bool, error) {
+	// The newest batch stays in the log. Consumers advance by the batches that they receive, and would never reach the
+	// end of a queue whose last batch was removed. Its keys still replace their older versions.
+	to := min(limit, u.newest)
+	if limit <= max(v.logged, u.scanned) || to <= v.start || to < v.logged {
+		return false, nil
+	}
+	dirty, err := s.backlog(v, limit)
+	if err != nil || level < diskspace.Full && dirty.Ratio <= min(d.policy.MinDirtyRatio, lowSpaceDirtyRatio) {
+		return false, err
+	}
+	d.to, d.scanTo, d.Backlog = to, limit, dirty
+	return true, nil
+}
+
+// Errors that interrupt a compaction which would use up free space without releasing any.
+var (
+	errPinned = errors.New("the disk is full and a snapshot or backup pins the shard's files")
+	errNoGain = errors.New("the disk is full and compaction takes more space than it frees")
+)
+
+func lacksSpace(err error) bool {
+	return errors.Is(err, vfs.ErrNoSpace) || errors.Is(err, errPinned) || errors.Is(err, errNoGain)
+}
+
+// mayContinue reports why a thread must not write another piece. Records that compaction has copied stay in the log
+// until the records around them are packed, which does not always pay. So the space that compaction has taken without
+// returning it is counted, and it may take only half of what was left at the level Critical. Packing needs the rest.
+func (s *Store) mayContinue(t *cleanerThread) error {
+	disk, c := s.space().Refresh(), t.cleaner
+	c.mu.Lock()
+	if c.debt = max(c.debt+t.free-disk.Free, 0); disk.Level < diskspace.Critical {
+		c.debt = 0
+	}
+	debt := c.debt
+	c.mu.Unlock()
+	switch t.free = disk.Free; {
+	case disk.Level >= diskspace.Full && s.log.Pinned():
+		return errPinned
+	case debt > disk.Free:
+		return errNoGain
+	}
+	return nil
+}
+
+// releaseReplaced frees what compaction has replaced in the log, if space is short.
+func (s *Store) releaseReplaced(ctx context.Context) {
+	for more := s.space().Refresh().Level > diskspace.Normal; more && ctx.Err() == nil; {
+		more, _ = s.reclaim(ctx) // Relieve reports the same errors
+		more = more && s.space().State().Level >= diskspace.Critical
+	}
+}
+
+// outputPieces decides where the output of one compaction is split into files.
+type outputPieces struct {
+	store   *Store
+	thread  *cleanerThread
+	view    *view
+	old     []compacted.Part // the queue's files that are not replaced yet
+	covered int64            // bytes of old files that the current piece replaces
+}
+
+// split reports whether the current piece, which would grow to size, ends before the batch at base.
+func (p *outputPieces) split(size, base int64) bool {
+	boundary := false
+	for len(p.old) > 0 && p.old[0].To <= base {
+		p.covered, p.old, boundary = p.covered+p.old[0].Bytes, p.old[1:], true
+	}
+	state := p.store.space().State()
+	if limit := state.PieceBytes(); size <= limit && p.covered < limit {
+		return false
+	}
+	// An old file is removed only when all of it is replaced. Pieces of one that may not fit could use up the
+	// workspace for nothing, whereas an unfinished file is removed.
+	if !boundary && len(p.old) > 0 && p.old[0].Bytes > state.Workspace()/2 {
+		return false
+	}
+	p.covered = 0
+	return true
+}
+
+// sealed frees what the last piece has replaced in the log, if space is short.
+func (p *outputPieces) sealed(ctx context.Context) error {
+	s := p.store
+	if s.space().Refresh().Level == diskspace.Normal {
+		return nil
+	}
+	if err := s.noteFiles(p.view); err != nil {
+		return err
+	}
+	s.releaseReplaced(ctx)
+	return s.mayContinue(p.thread)
+}
+
+// compactWithinSpace compacts a queue, or as much of it as the free space allows.
+func (s *Store) compactWithinSpace(ctx context.Context, thread *cleanerThread, d dueQueue) error {
+	var skipped error // why the queue's files were left as they are
+	for {
+		v, err := s.machine.view(d.key)
+		if err != nil || v.id != d.id || v.start >= d.to {
+			return nil // it is gone, or what was to be compacted is
+		}
+		if err := s.mayContinue(thread); err != nil {
+			return err
+		}
+		from := v.start
+		if skipped != nil {
+			from = v.logged
+		}
+		scanned, err := s.compactRange(ctx, thread, &v, &d, from)
+		if !errors.Is(err, vfs.ErrNoSpace) || d.to <= v.logged {
+			if u := s.compaction.queues[d.id]; u != nil && err == nil && skipped == nil {
+				u.scanned = d.scanTo
+			}
+			return errors.Join(err, skipped)
+		}
+		switch {
+		case !scanned: // the temporary file of keys does not fit: take fewer records
+			middle, ok, findErr := s.firstEntry(&v, (v.logged+d.to)/2, nil, func(*index.Entry) bool { return true })
+			if findErr != nil || !ok || message.Offset(middle.Base) <= v.logged {
+				return errors.Join(err, findErr)
+			}
+			d.to, d.scanTo = message.Offset(middle.Base), message.Offset(middle.Base)
+		case from < v.logged && v.files.End(v.id) == int64(v.logged):
+			// A file is too large to be rewritten. The log can still be compacted, which may free enough for it.
+			skipped = err
+		default:
+			return err
+		}
+	}
+}
