@@ -206,7 +206,7 @@ func (l *Log) checkFreeSpace(snap *raftpb.Snapshot) error {
 	if err := json.Unmarshal(snap.Data, &m); err != nil {
 		return fmt.Errorf("snapshot manifest: %w", err)
 	}
-	need := 2 * l.segmentBytes.Load()
+	need := 2 * l.opt.Space.Refresh().SegmentBytes(l.segmentBytes.Load())
 	for _, f := range m.Files {
 		need += f.Bytes
 	}

@@ -341,7 +341,10 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 	l.tasks.Add(1)
 	go func() {
 		defer l.tasks.Done()
-		p, err := l.pull(fetcher, m)
+		p, err := l.pull(fetcher, ReplicaID(m.GetFrom()), m.Snapshot)
+		if errors.Is(err, vfs.ErrNoSpace) {
+			l.declineSnapshot(m, err)
+		}
 		if at := uint64(0); err == nil {
 			if at = l.forkedBehind(l.generationDir(p.generation)); at > 0 {
 				l.inbox.call(func() { l.host.forked(m, at) })
@@ -387,19 +390,11 @@ func (s *snapshots) accepted(snap *raftpb.Snapshot) *prepared {
 }
 
 // pull copies and verifies a snapshot's files into the next generation.
-func (l *Log) pull(from Fetcher, offered *raftpb.Message) (*prepared, error) {
+func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prepared, error) {
 	var m manifest
-	if err := json.Unmarshal(offered.Snapshot.Data, &m); err != nil {
+	if err := json.Unmarshal(snap.Data, &m); err != nil {
 		return nil, fmt.Errorf("snapshot manifest: %w", err)
 	}
-	p, err := l.pullFiles(from, ReplicaID(offered.GetFrom()), offered.Snapshot, m)
-	if errors.Is(err, vfs.ErrNoSpace) {
-		l.declineSnapshot(m.Files, spaceReport(offered.GetVote())&reportReplaceable != 0, err)
-	}
-	return p, err
-}
-
-func (l *Log) pullFiles(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot, m manifest) (*prepared, error) {
 	p := &prepared{
 		generation: l.files.Load().generation + 1, index: snap.GetMetadata().GetIndex(), term: snap.GetMetadata().GetTerm(),
 	}

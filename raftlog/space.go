@@ -1,11 +1,14 @@
 package raftlog
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
 	"sync/atomic"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/vfs"
@@ -113,11 +116,13 @@ func (l *Log) missingBytes(dir string, files []snapshotFile) (missing int64) {
 }
 
 // declineSnapshot removes the partial copy of a snapshot that does not fit and tells the leader to stop offering it.
-// Replaceable says that the leader has a quorum without this replica.
-func (l *Log) declineSnapshot(files []snapshotFile, replaceable bool, cause error) {
+func (l *Log) declineSnapshot(offered *raftpb.Message, cause error) {
+	var m manifest
+	_ = json.Unmarshal(offered.Snapshot.Data, &m) // pull has decoded it before
+	replaceable := spaceReport(offered.GetVote())&reportReplaceable != 0
 	dir := l.generationDir(l.files.Load().generation + 1)
 	cause = errors.Join(cause, l.cfg.FS.RemoveAll(dir))
-	bytes := l.missingBytes(dir, files)
+	bytes := l.missingBytes(dir, m.Files)
 	// The outdated data may be what fills the disk. The commands that delete it are in the snapshot.
 	if state := l.dataSpace().Refresh(); replaceable && !state.FitsData(bytes) && state.FitsData(bytes-l.StoredBytes()) {
 		l.fail(fmt.Errorf("%w: %w", ErrSnapshotTooLarge, cause))
