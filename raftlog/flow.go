@@ -57,6 +57,9 @@ type peerSpace struct {
 
 // voteField is the value of a message's vote field. Only for snapshots does it have to run on the host.
 func (h *host) voteField(m *raftpb.Message) uint64 {
+	if h.l.opt.Space == nil {
+		return m.GetVote()
+	}
 	var r spaceReport
 	switch m.GetType() {
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:

@@ -21,14 +21,15 @@ type smallDisk struct {
 	t       *testing.T
 	fs      *vfs.Fault
 	monitor *diskspace.Monitor
+	sleep   func(time.Duration)
 	minLag  time.Duration
 	newest  map[message.Queue]map[string]string
 	written int
 }
 
 // newSmallDisk starts without a monitor, and so fills the disk as earlier releases did.
-func newSmallDisk(t *testing.T) *smallDisk {
-	d := &smallDisk{t: t, fs: vfs.NewFault(1), newest: map[message.Queue]map[string]string{}}
+func newSmallDisk(t *testing.T, sleep func(time.Duration)) *smallDisk {
+	d := &smallDisk{t: t, sleep: sleep, fs: vfs.NewFault(1), newest: map[message.Queue]map[string]string{}}
 	d.open()
 	return d
 }
@@ -99,7 +100,7 @@ func (d *smallDisk) put(q message.Queue, fields ...string) {
 
 // compactOnce moves all that a queue has into one file.
 func (d *smallDisk) compactOnce(q message.Queue) {
-	time.Sleep(61 * time.Minute)
+	d.sleep(61 * time.Minute)
 	d.put(q, "last=1")
 	must.OK(d.t, d.Compact(d.t.Context()))
 	for range 2 {
@@ -115,7 +116,7 @@ func (d *smallDisk) relieve() diskspace.Level {
 		if d.monitor.Refresh().Level > diskspace.Normal {
 			_, _ = d.Relieve(d.t.Context()) // the level tells
 		}
-		time.Sleep(time.Second)
+		d.sleep(time.Second)
 	}
 	return d.monitor.Refresh().Level
 }
@@ -179,7 +180,7 @@ func TestFullDiskRecovers(t *testing.T) {
 	for name, fill := range tests {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				d := newSmallDisk(t)
+				d := newSmallDisk(t, time.Sleep)
 				fill(d)
 				d.restartWith(300 << 10)
 				if level := d.relieve(); level >= diskspace.Full {
@@ -196,7 +197,7 @@ func TestFullDiskRecovers(t *testing.T) {
 // Tiny batches of two topics alternate, so packing gains nothing from what compaction copies.
 func TestFruitlessCompactionLeavesWorkspace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		d, table, kept := newSmallDisk(t), testQueue(1, 0), testQueue(2, 0)
+		d, table, kept := newSmallDisk(t, time.Sleep), testQueue(1, 0), testQueue(2, 0)
 		d.write("kept", 600, 600, kept)
 		openQueues(t, d.Store, table)
 		for i := range 3000 {
@@ -217,7 +218,7 @@ func TestFruitlessCompactionLeavesWorkspace(t *testing.T) {
 
 func TestDiskPressureRespectsMinCompactionLag(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		d, q := newSmallDisk(t), testQueue(1, 0)
+		d, q := newSmallDisk(t, time.Sleep), testQueue(1, 0)
 		d.minLag = 90 * time.Second
 		d.write("k", 4, 600, q)
 		d.restartWith(200 << 10)
@@ -233,7 +234,7 @@ func TestDiskPressureRespectsMinCompactionLag(t *testing.T) {
 
 func TestWritesAcceptedByDiskLevel(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		d, table, plain := newSmallDisk(t), testQueue(1, 0), testQueue(2, 0)
+		d, table, plain := newSmallDisk(t, time.Sleep), testQueue(1, 0), testQueue(2, 0)
 		d.write("k", 100, 200, table, plain)
 		d.restartWith(1 << 20)
 		produce := func(q message.Queue, fields ...string) func() error {
@@ -278,7 +279,7 @@ func TestWritesAcceptedByDiskLevel(t *testing.T) {
 // Another program fills the disk between two measurements.
 func TestLogWaitsForSpace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		d, q := newSmallDisk(t), testQueue(2, 0)
+		d, q := newSmallDisk(t, time.Sleep), testQueue(2, 0)
 		d.write("k", 10, 10, q)
 		d.restartWith(8 << 20)
 		d.fs.SetCapacity(d.used())
