@@ -24,6 +24,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/quota"
 	"github.com/duolog/duolog/protocol/peer"
+	"github.com/duolog/duolog/raftlog"
 )
 
 // lockFile is the file in the data directory that a running node holds.
@@ -36,6 +37,8 @@ type Broker struct {
 	metrics    *metrics.Registry
 	health     *health
 	disk       *diskWatch
+	integrity  *raftlog.Integrity
+	scrubber   *scrubber
 	settings   *settings
 	authorizer *authorizer.Authorizer // of clients
 	quotas     quota.Limits           // the same
@@ -86,6 +89,7 @@ func Open(ctx context.Context, o Options) (*Broker, error) {
 	sayNotes(o.Logger, o.Notes, nil)
 	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: newHealth(), failed: make(chan struct{})}
 	b.opts.room = b.opts.messageRoom()
+	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
 	b.settings = newSettings(b)
 	b.authorizer = newAuthorizer(b)
 	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Requests and connections whose clients had to wait, by the quota.", "quota")
@@ -195,6 +199,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.run(b.shards.follow)
 	close(b.shards.ready)
 	b.run(b.shards.watchOutage)
+	b.run(b.scrubber.run)
 	b.health.without(b.lacks)
 	if b.peers != nil {
 		b.run(b.shards.observe)
@@ -257,6 +262,7 @@ func (b *Broker) quorum() kraft.Config {
 		Metrics: b.metrics.Labeled("log", "metadata"),
 	}
 	c.Options.Log.Now, c.Options.ShardsPerNode = b.opts.Now, b.opts.ShardsPerNode
+	c.Options.Log.Integrity = b.integrity
 	if b.peers != nil {
 		d := b.listener(Controller)
 		host, port := b.opts.told(d.Listener, d.port())

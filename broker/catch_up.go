@@ -24,7 +24,8 @@ func (s *shards) catchUp(ctx context.Context) error {
 	for id, store := range *s.open.Load() {
 		waiting.Go(func() {
 			err := awaitLeader(ctx, store)
-			if s.canRenew(store.Log().Failed()) {
+			open, _ := s.store(id)
+			if why := store.Log().Failed(); s.canRenew(why) || s.canRepair(why) || open != store {
 				return // follow sees to it
 			}
 			if err != nil && ctx.Err() != nil {

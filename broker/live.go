@@ -125,6 +125,7 @@ func (s *settings) spread(o *holding) error {
 	for _, d := range listeners {
 		d.limit(&o.Options)
 	}
+	s.b.scrubber.reconfigured.Notify()
 	if s.b.shards != nil {
 		s.b.shards.cleaner.Configure(s.b.cleanerOptions(&o.Options))
 		for _, store := range *s.b.shards.open.Load() {

@@ -197,6 +197,8 @@ type Options struct {
 	// Relog, if set, is told of both whenever a setting has changed while the node runs.
 	Relog func(level, format string)
 
+	// Scrub configures the background verification of stored files.
+	Scrub ScrubOptions
 	// InjectedFaults are for the tests of test/sim alone.
 	InjectedFaults rocketcore.InjectedFaults
 	// Given names the place where each setting was given, by the setting's name; see MergeSettings.
@@ -249,6 +251,7 @@ func (o Options) withDefaults() Options {
 	topics := image.DefaultSettings()
 	o.SegmentMs = cmp.Or(o.SegmentMs, topics.SegmentMs)
 	o.Compaction = cmp.Or(o.Compaction, topics.Compaction)
+	o.Scrub = o.Scrub.withDefaults()
 	o.Cleaner.Threads = cmp.Or(o.Cleaner.Threads, 1)
 	o.Cleaner.Memory = cmp.Or(o.Cleaner.Memory, 8<<20)
 	o.Cleaner.BytesPerSecond = cmp.Or(o.Cleaner.BytesPerSecond, math.MaxInt64)

@@ -37,6 +37,7 @@ const (
 	serviceLeaders     peer.Service = 10 // what leaders of shards do for others (package leader)
 	serviceRelay       peer.Service = 11 // Kafka requests of the HTTP API's callers
 	serviceSurvey      peer.Service = 12 // figures for the HTTP API
+	serviceRepair      peer.Service = 13 // repair of corrupt files (raftlog.RepairPeer)
 )
 
 // Voter is a node of a new cluster's metadata quorum.
@@ -83,6 +84,7 @@ func newPeers(b *Broker) *peers {
 		Logger:  b.log, Metrics: b.metrics,
 	})
 	p.mesh.Handle(serviceFiles, p.answerFile)
+	p.mesh.Handle(serviceRepair, p.serveRepair)
 	p.mesh.Handle(serviceRoom, p.answerRoom)
 	p.mesh.Handle(serviceWhere, p.answerWhere)
 	p.mesh.Handle(serviceBackup, p.answerBackup)

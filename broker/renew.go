@@ -13,10 +13,11 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A replica that finds out that it has lost what it acknowledged, by a power failure in async mode or by a damaged disk, must not go
+// A replica that finds out that it has lost what it acknowledged, by a power failure in async mode or by lost writes, must not go
 // on under its id: the others count on it. Nor can one go on whose log is not the others', as after a restore from copies that were made
 // one after another. It begins anew, empty and under another one, if they can do without it. While nobody
 // else leads the shard that is refused: a start ends with the reason, a node that runs tries again and goes on with its other shards.
+// A corrupt replica keeps its id and its data until it is repaired: see repair.go.
 
 // loss is why a replica can't go on.
 type loss struct {
@@ -29,7 +30,7 @@ var errForked = errors.New("the replica's log is not the leader's")
 
 // canRenew says whether the others may have what this error tells of.
 func (s *shards) canRenew(err error) bool {
-	return s.b.peers != nil && (errors.Is(err, raftlog.ErrUnclean) || errors.Is(err, raftlog.ErrCorrupt))
+	return s.b.peers != nil && errors.Is(err, raftlog.ErrUnclean)
 }
 
 // forkInterval is the time between two looks at whether this node's replicas have the same log as their leaders.
@@ -52,10 +53,16 @@ func (s *shards) leaveForks(ctx context.Context) {
 	}
 }
 
-// watch waits until a shard's replica stops by itself. Either it begins anew, or the node ends.
+// watch waits until a shard's replica stops by itself or has to be reopened. If it can be neither repaired nor
+// recreated, the node fails.
 func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcore.Store) {
 	select {
 	case <-ctx.Done():
+		return
+	case <-store.Log().ReplacementReady():
+		if open, _ := s.store(shard.ID); open == store {
+			s.reopen(ctx, shard, store)
+		}
 		return
 	case <-store.Log().Stopped():
 	}
@@ -63,8 +70,12 @@ func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcor
 	if open, _ := s.store(shard.ID); why == nil || ctx.Err() != nil || open != store {
 		return // it was closed on purpose
 	}
+	if s.canRepair(why) {
+		s.reopen(ctx, shard, store)
+		return
+	}
 	if _, kept := shard.KeptOn(s.b.id()); !kept || !s.canRenew(why) {
-		s.b.fail(fmt.Errorf("shard %s has stopped: %w", shard.Name, why))
+		s.b.fail(fmt.Errorf("shard %s has stopped: %w", shard.Name, s.b.integrity.Advise(why)))
 		return
 	}
 	s.giveUp(shard, store, why)

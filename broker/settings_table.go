@@ -381,6 +381,17 @@ var sections = []Section{
 		Name: "log.direct.write.enable", field: denial(func(o *Options) *bool { return &o.NoDirectWrites }),
 		Doc: "Write the commitlog past Linux's page cache, on ext4 and XFS, while it grows by more than 100 MB a second and no reader lags. Switch it off if such records are read soon after, in bulk.",
 	}, {
+		Name: "log.scrub.enable", field: denial(func(o *Options) *bool { return &o.Scrub.Disabled }),
+		Doc: "Verify the checksums of all stored files in the background, so that corruption is repaired while sound replicas exist.",
+	}, {
+		Name: "log.scrub.interval.ms", Unit: "ms", Least: 100, Most: maxRetentionMs, Capped: true,
+		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.Scrub.Interval }},
+		Doc:   "The time between the starts of two passes of the scrubber. The first pass starts within a minute of the node's start.",
+	}, {
+		Name: "log.scrub.bytes.per.second", Unit: "bytes", Least: 64 << 10, Most: math.MaxInt64,
+		field: number[int64](func(o *Options) *int64 { return &o.Scrub.BytesPerSecond }),
+		Doc:   "The maximum rate at which the scrubber reads, for all logs of the node together.",
+	}, {
 		Name: "shards.per.node", Static: true, Least: 1, Most: 64, field: number[int](func(o *Options) *int { return &o.ShardsPerNode }),
 		Doc: "How many shards each node leads: commitlogs that are written in parallel. It must be the same on all nodes and can be raised with a restart; new topics use the new shards.",
 	}, {

@@ -62,6 +62,8 @@ type shards struct {
 	mu     sync.Mutex // guards changes of open, and the rest
 	open   current[map[image.ShardID]*rocketcore.Store]
 	losses map[image.ShardID]loss
+	// repairing are the shards that are closed for a repair.
+	repairing map[image.ShardID]bool
 
 	renewed atomic.Int64 // replicas that have begun anew
 }
@@ -69,6 +71,7 @@ type shards struct {
 func newShards(b *Broker) *shards {
 	s := &shards{b: b, ready: make(chan struct{}), again: notify.NewSignal(), leaderChanged: notify.NewSignal(), losses: map[image.ShardID]loss{}}
 	s.open.Store(&map[image.ShardID]*rocketcore.Store{})
+	s.repairing = map[image.ShardID]bool{}
 	s.assign = newAssigner(s)
 	s.cleaner = rocketcore.NewCleaner(b.cleanerOptions(b.now()))
 	b.metrics.CounterFunc("duolog_replicas_renewed_total", "Replicas of this node that could not go on with what they had and began anew, "+
@@ -96,7 +99,7 @@ func (s *shards) openAll(img *image.Image) error {
 			if err := s.drop(shard, store); err != nil { // it has retired, and a new one is wanted here before that was noticed
 				return err
 			}
-		} else if !kept || isOpen {
+		} else if !kept || isOpen || s.isRepairing(shard.ID) {
 			continue
 		}
 		open := s.openOne
@@ -138,6 +141,7 @@ func (s *shards) drop(shard *image.Shard, store *rocketcore.Store) error {
 	if err := errors.Join(store.Close(), s.b.opts.FS.RemoveAll(s.dir(shard.ID))); err != nil {
 		return fmt.Errorf("shard %s: %w", shard.Name, err)
 	}
+	s.b.integrity.Forget(s.dir(shard.ID))
 	return nil
 }
 
@@ -224,6 +228,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name), Logger: s.b.log.With("shard", shard.Name),
 		Opening: s.opening, InjectedFaults: s.b.opts.InjectedFaults,
 	}
+	config.Options.Log.Integrity = s.b.integrity
 	if s.b.peers != nil {
 		config.Transport = s.b.peers.Transport(config.UID, func(id raftlog.ReplicaID) image.NodeID { return s.home(shard.ID, id) })
 		config.Forward = s.forward(shard.ID)
@@ -237,8 +242,12 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	if s.canRenew(err) {
 		return s.renew(shard, replica, err)
 	}
+	if s.canRepair(err) {
+		s.repairInBackground(shard, replica, err)
+		return nil
+	}
 	if err != nil {
-		return err
+		return s.b.integrity.Advise(err)
 	}
 	if s.b.peers != nil {
 		s.b.peers.Attach(config.UID, store.Log())

@@ -103,7 +103,7 @@ func (n *Node) openLog(ctx context.Context) (err error) {
 	if n.cfg.Network != nil {
 		config.Transport = n.cfg.Network.Transport(config.UID, n.home)
 	}
-	n.log, err = raftlog.Open(config)
+	n.log, err = openRepaired(ctx, config)
 	if errors.Is(err, raftlog.ErrReplaced) { // the directory has got another replica since
 		if err = n.cfg.FS.RemoveAll(config.Dir); err == nil {
 			n.log, err = raftlog.Open(config)

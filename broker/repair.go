@@ -1,0 +1,178 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/ticks"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/peer"
+	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore"
+)
+
+// Package raftlog detects and repairs corruption. The node carries its requests, reopens a replica whose files were
+// replaced, and keeps a replica that does not open out of service while it is repaired.
+
+// newIntegrity makes the record of corrupt files that the logs of a node share, and exports it as metrics.
+func newIntegrity(o *Options, registry *metrics.Registry) *raftlog.Integrity {
+	in := &raftlog.Integrity{
+		OfflineRepair: "duolog log repair --data-dir " + o.DataDir, InjectedNoRepair: o.Scrub.InjectedNoRepair,
+	}
+	registry.GaugeFunc("duolog_corrupt_files", "Corrupt files on this node that are not repaired yet.",
+		func() float64 { return float64(len(in.Corruptions())) })
+	registry.CounterFunc("duolog_corruptions_detected_total", "Files that failed verification.",
+		func() float64 { detected, _ := in.Counts(); return float64(detected) })
+	registry.CounterFunc("duolog_corruptions_repaired_total", "Corrupt files that were repaired, replaced or deleted.",
+		func() float64 { _, repaired := in.Counts(); return float64(repaired) })
+	info := &metrics.Family{
+		Name: "duolog_corrupt_file_info", Labels: []string{"replicated", "error"},
+		Help: "1 for each of the first 10 corrupt files; the error names file and position.",
+	}
+	registry.Rows(func(show metrics.Show) {
+		all := in.Corruptions()
+		for _, c := range all[:min(len(all), 10)] {
+			// Long labels are truncated, and the position must survive that.
+			reason, _, _ := strings.Cut(c.Err.Error(), "; no other replica exists")
+			show(info, 1, fmt.Sprint(!c.Unreplicated), strings.ReplaceAll(reason, " "+path.Clean(o.DataDir)+"/", " "))
+		}
+	})
+	return in
+}
+
+var _ raftlog.RepairTransport = (*transport)(nil)
+
+// RepairPeers returns all other nodes: a node whose metadata log is corrupt cannot look up which of them has a replica.
+func (t *transport) RepairPeers() (peers []raftlog.RepairPeer) {
+	if t.p.b.metadata.Load() == nil && len(t.p.b.opts.Bootstrap) > 0 {
+		t.p.place(t.p.b.opts.NodeID) // discovers the nodes at the bootstrap addresses
+	}
+	for _, node := range t.p.others() {
+		peers = append(peers, func(ctx context.Context, request []byte) ([]byte, error) {
+			return t.p.mesh.Call(ctx, node, serviceRepair, true, append(t.uid[:len(t.uid):len(t.uid)], request...))
+		})
+	}
+	return peers
+}
+
+// serveRepair passes a repair request to the log that it names.
+func (p *peers) serveRepair(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+	var uid raftlog.UID
+	if copy(uid[:], body) < len(uid) {
+		return nil, errors.New("the repair request is truncated")
+	}
+	if log := p.log(uid); log != nil {
+		return log.ServeRepair(ctx, body[len(uid):])
+	}
+	return p.b.integrity.ServeRepair(p.b.opts.FS, uid, body[len(uid):])
+}
+
+// errCorruptReplica rejects leadership.
+var errCorruptReplica = errors.New("the replica has a corrupt file")
+
+// soundReplica returns an error if the replica of the log with this uid is corrupt. Older nodes send no uid; then any
+// corrupt replica counts.
+func (p *peers) soundReplica(uid []byte) error {
+	corrupt := len(p.b.integrity.Corruptions()) > 0
+	if len(uid) == len(raftlog.UID{}) {
+		log := p.log(raftlog.UID(uid))
+		corrupt = log != nil && log.Corrupt()
+	}
+	if corrupt {
+		return errCorruptReplica
+	}
+	return nil
+}
+
+// canRepair reports whether err is corruption that another node may be able to repair.
+func (s *shards) canRepair(err error) bool {
+	return raftlog.IsCorrupt(err) && s.b.peers != nil && len(s.b.peers.others()) > 0
+}
+
+// setRepairing keeps follow from opening a shard, or lets it do so again.
+func (s *shards) setRepairing(id image.ShardID, repairing bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.repairing[id] = repairing; !repairing {
+		s.again.Notify()
+	}
+}
+
+func (s *shards) isRepairing(id image.ShardID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.repairing[id]
+}
+
+// reopen closes a replica, which installs a replacement for its corrupt files if one is ready, and has follow open it
+// again. If corruption has stopped the replica, that is repaired in between.
+func (s *shards) reopen(ctx context.Context, shard *image.Shard, store *rocketcore.Store) {
+	s.setRepairing(shard.ID, true)
+	defer s.setRepairing(shard.ID, false)
+	s.b.peers.detach(raftlog.UID(shard.UID))
+	s.remove(shard.ID)
+	if err := store.Close(); err != nil {
+		s.b.fail(fmt.Errorf("shard %s: %w", shard.Name, err))
+	} else if cause := store.Log().Failed(); raftlog.IsCorrupt(cause) {
+		s.repairClosed(ctx, shard, uint64(store.Log().Status().Replica), cause)
+	}
+}
+
+// repairInBackground repairs a replica that does not open, while the node serves its other shards.
+func (s *shards) repairInBackground(shard *image.Shard, replica image.Replica, cause error) {
+	s.setRepairing(shard.ID, true)
+	s.b.run(func(ctx context.Context) {
+		defer s.setRepairing(shard.ID, false)
+		s.repairClosed(ctx, shard, replica.ID, cause)
+	})
+}
+
+// repairClosed returns when a closed replica is repaired, the shard no longer needs it, or ctx ends.
+func (s *shards) repairClosed(ctx context.Context, shard *image.Shard, replica uint64, cause error) {
+	dir, uid := s.dir(shard.ID), raftlog.UID(shard.UID)
+	if now, ok := s.b.meta.Image().Shard(shard.ID); ok && len(now.Replicas) == 1 && len(now.Retiring) == 0 {
+		err := s.b.integrity.RecordUnreplicated(uid, dir, cause)
+		s.b.log.Error("corrupt shard is offline", "shard", shard.Name, "err", err)
+		<-ctx.Done()
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.b.run(func(context.Context) {
+		for range ticks.Every(ctx, time.Second) {
+			if !s.keeps(shard.ID, replica) {
+				cancel()
+			}
+		}
+	})
+	options := s.b.now().store().Log
+	options.Integrity = s.b.integrity
+	err := raftlog.Repair(ctx, raftlog.Config{
+		FS: s.b.opts.FS, Dir: dir, UID: uid, Replica: raftlog.ReplicaID(replica), Options: options,
+		Transport: s.b.peers.Transport(uid, func(id raftlog.ReplicaID) image.NodeID { return s.home(shard.ID, id) }),
+		Logger:    s.b.log.With("shard", shard.Name),
+	}, cause)
+	if err != nil && !s.keeps(shard.ID, replica) {
+		s.b.log.Info("deleting a corrupt replica that its shard no longer has", "shard", shard.Name)
+		s.b.integrity.Forget(dir)
+		err = s.b.opts.FS.RemoveAll(dir)
+	}
+	if err != nil && s.b.ctx.Err() == nil {
+		s.b.fail(fmt.Errorf("shard %s: %w", shard.Name, errors.Join(cause, err)))
+	}
+}
+
+// keeps reports whether a replica on this node is, or may still be, a member of its shard.
+func (s *shards) keeps(id image.ShardID, replica uint64) bool {
+	shard, ok := s.b.meta.Image().Shard(id)
+	if !ok {
+		return true
+	}
+	kept, here := shard.KeptOn(s.b.id())
+	return here && kept.ID == replica || !here && shard.Settled != shard.Version
+}

@@ -1,0 +1,149 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/rocketcore"
+)
+
+// ScrubOptions configure the background verification of stored files.
+type ScrubOptions struct {
+	Disabled       bool
+	Interval       time.Duration // from the start of one pass to the start of the next. Default 24 hours
+	BytesPerSecond int64         // for all logs of the node together. Default 8 MiB/s
+	// InjectedNoRepair is for the tests of test/sim alone; see raftlog.Integrity.
+	InjectedNoRepair bool
+}
+
+func (o ScrubOptions) withDefaults() ScrubOptions {
+	o.Interval = cmp.Or(o.Interval, 24*time.Hour)
+	o.BytesPerSecond = cmp.Or(o.BytesPerSecond, 8<<20)
+	return o
+}
+
+// firstScrubDelay keeps the first pass from competing with the start of the node.
+const firstScrubDelay = time.Minute
+
+// scrubber reads all files of the node in passes, so that corruption is found while sound copies exist. It reads past
+// the page cache: that verifies the device, and evicts nothing. Between passes it has a single timer.
+type scrubber struct {
+	b            *Broker
+	reconfigured notify.Signal
+	next         time.Time // when the bytes read so far have had their time
+
+	bytes, passes metrics.Counter
+	completed     metrics.Gauge
+}
+
+func newScrubber(b *Broker) *scrubber {
+	return &scrubber{
+		b: b, reconfigured: notify.NewSignal(),
+		bytes:  b.metrics.Counter("duolog_scrub_bytes_total", "Bytes that the scrubber has read."),
+		passes: b.metrics.Counter("duolog_scrub_passes_total", "Passes of the scrubber that verified all files."),
+		completed: b.metrics.Gauge("duolog_scrub_last_pass_timestamp_seconds",
+			"When the last complete pass of the scrubber ended; 0 if there was none since the start."),
+	}
+}
+
+func (s *scrubber) run(ctx context.Context) {
+	for last, limit := time.Now(), firstScrubDelay; ctx.Err() == nil; {
+		var due <-chan time.Time
+		if o := s.b.now().Scrub; !o.Disabled {
+			due = time.After(time.Until(last.Add(min(o.Interval, cmp.Or(limit, o.Interval)))))
+		}
+		select {
+		case <-ctx.Done():
+		case <-s.reconfigured:
+		case <-due:
+			last, limit = time.Now(), 0
+			s.pass(ctx)
+		}
+	}
+}
+
+var errScrubDisabled = errors.New("the scrubber was disabled")
+
+// pass verifies the metadata log and all shards. The order is random, for nodes that restart before a pass ends.
+func (s *scrubber) pass(ctx context.Context) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	fs := throttledFS{vfs.Uncached(s.b.opts.FS), func(bytes int) error {
+		if s.b.now().Scrub.Disabled {
+			cancel(errScrubDisabled)
+		}
+		return s.throttle(ctx, bytes)
+	}}
+	failed := s.b.meta.Scrub(ctx, fs)
+	ids := slices.Sorted(maps.Keys(*s.b.shards.open.Load()))
+	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	for _, id := range ids {
+		if store, open := s.b.shards.store(id); open && ctx.Err() == nil {
+			if err := store.Scrub(ctx, fs); !errors.Is(err, rocketcore.ErrClosed) {
+				failed = errors.Join(failed, err)
+			}
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+	case failed != nil:
+		s.b.log.Warn("the scrubber could not verify all files", "err", failed)
+	default:
+		s.passes.Inc()
+		s.completed.Set(float64(time.Now().Unix()))
+	}
+}
+
+// minScrubPause keeps small reads from costing a timer each.
+const minScrubPause = 20 * time.Millisecond
+
+// throttle waits until reading so many bytes fits the rate.
+func (s *scrubber) throttle(ctx context.Context, bytes int) error {
+	s.bytes.Add(float64(bytes))
+	now := time.Now()
+	if s.next.Before(now) {
+		s.next = now
+	}
+	s.next = s.next.Add(time.Duration(int64(bytes) * int64(time.Second) / s.b.now().Scrub.BytesPerSecond))
+	if pause := s.next.Sub(now); pause >= minScrubPause {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// throttledFS calls wait before every read.
+type throttledFS struct {
+	vfs.FS
+	wait func(bytes int) error
+}
+
+func (t throttledFS) Open(name string) (vfs.File, error) {
+	f, err := t.FS.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	return throttledFile{f, t.wait}, nil
+}
+
+type throttledFile struct {
+	vfs.File
+	wait func(bytes int) error
+}
+
+func (t throttledFile) ReadAt(p []byte, off int64) (int, error) {
+	if err := t.wait(len(p)); err != nil {
+		return 0, err
+	}
+	return t.File.ReadAt(p, off)
+}

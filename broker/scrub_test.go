@@ -1,0 +1,26 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/must"
+)
+
+func TestScrubberKeepsItsRate(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := &Broker{metrics: metrics.New(), settings: &settings{}}
+		b.settings.now.Store(&holding{Options: Options{Scrub: ScrubOptions{BytesPerSecond: 1 << 20}}})
+		s, began := newScrubber(b), time.Now()
+		for _, size := range []int{4 << 10, 1 << 20} {
+			for range 5 << 20 / size {
+				must.OK(t, s.throttle(t.Context(), size))
+			}
+		}
+		if took := time.Since(began); took != 10*time.Second {
+			t.Errorf("10 MiB at 1 MiB/s take %v", took)
+		}
+	})
+}
