@@ -31,6 +31,7 @@ var allFaults = []fault{
 	{"lag", 1, (*World).lag},
 	{"slow", 2, (*World).slowDisk},
 	{"clock", 1, (*World).setClock},
+	{"rot", 3, (*World).rot},
 	{"wipe", 2, (*World).wipeDisk},
 	{"join", 2, (*World).join},
 	{"retire", 3, (*World).retire},
@@ -202,7 +203,7 @@ func (w *World) whole() bool {
 // happens once, and when all have what was acknowledged: what two of three have lost is lost.
 func (w *World) wipeDisk(rng *rand.Rand) {
 	n := w.victim(rng)
-	if w.gone || !w.whole() {
+	if w.gone || w.rotten.beyondPatch || !w.whole() {
 		return
 	}
 	if n.crash(vfs.DropUnsynced) {

@@ -167,6 +167,7 @@ func (n *node) options(l *life) broker.Options {
 		Cleaner:        rocketcore.CleanerOptions{Backoff: n.w.profile.cleaning},
 		InjectedFaults: n.w.profile.breaks, NoTraceTopic: true, Transactions: broker.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
 	}
+	o.Scrub = broker.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
 	if n.w.profile.noSync {
 		o.FS = hasty{l.disk}
 	}

@@ -45,6 +45,7 @@ type Profile struct {
 	groupFaults group.InjectedFaults
 	txnFaults   txn.InjectedFaults
 	noSync      bool // group commits of shards are not synced
+	noRepair    bool // corruption is detected and not repaired
 	amnesia     bool // nodes come back with the shards that they had when they started the last time, and vote
 
 	clockError time.Duration // how early a timer may fire, because clocks may be wrong

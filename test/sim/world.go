@@ -29,6 +29,7 @@ type World struct {
 	told    bytes.Buffer // the history
 	start   time.Time
 	faults  int
+	rotten  rotten
 	gone    bool // a machine has gone with all that it had, or is to go
 
 	ctx   context.Context // ends when the simulation is over, or has failed
@@ -79,6 +80,7 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 			clients.table.judge()
 			clients.tasks.judge()
 			r.History = w.judge()
+			w.awaitRepair()
 			w.converges()
 		}
 	}

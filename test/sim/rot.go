@@ -1,0 +1,230 @@
+package sim
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore"
+)
+
+// scrubInterval lets a simulation see a few passes of the scrubber.
+const scrubInterval = 8 * time.Second
+
+// rotten is what bit rot has hit so far. It belongs to the goroutine that injects faults.
+type rotten struct {
+	logs    []rottenLog
+	entries map[frameID]bool // entries of which one copy was hit
+	// beyondPatch says that a file was hit that only a whole copy of another replica can replace.
+	beyondPatch bool
+}
+
+type rottenLog struct {
+	node *node
+	dir  string
+}
+
+type frameID struct {
+	dir   string
+	index uint64
+}
+
+// rot flips a bit in one replica of a log, or in two at different places. Flips add up over a simulation, within what
+// a cluster promises to survive: no entry is hit twice, and files other than segments are hit on two nodes at most, and
+// not when a disk is replaced.
+func (w *World) rot(rng *rand.Rand) {
+	nodes := w.nodes()
+	rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	anyKind := !w.gone && !w.rotten.beyondPatch && w.whole()
+	dir := ""
+	for _, n := range nodes[:1+rng.IntN(2)] {
+		n.mu.Lock()
+		dir = w.flip(rng, n, dir, anyKind)
+		n.mu.Unlock()
+	}
+}
+
+// flip hits a file of the log in dir, or of any log, and returns that log. It picks the kind of file first, so that
+// rare kinds get their share. It needs n.mu.
+func (w *World) flip(rng *rand.Rand, n *node, dir string, anyKind bool) string {
+	durable := n.disk.Copy(vfs.DropUnsynced)
+	kinds := map[string][]string{}
+	for _, file := range filesUnder(durable, "data") {
+		kind := kindOf(file)
+		if kind != "" && (dir == "" || logOf(file) == dir) && (anyKind || !needsCopy(kind)) {
+			kinds[kind] = append(kinds[kind], file)
+		}
+	}
+	if len(kinds) == 0 {
+		return dir
+	}
+	kind := slices.Sorted(maps.Keys(kinds))[rng.IntN(len(kinds))]
+	if rng.IntN(3) == 0 && kinds["segment"] != nil { // most bytes lie in segments
+		kind = "segment"
+	}
+	file := kinds[kind][rng.IntN(len(kinds[kind]))]
+	off, ok := w.position(rng, durable, file)
+	if !ok || n.disk.FlipBit(file, off, rng.UintN(8)) != nil {
+		return dir
+	}
+	w.event("%v: a bit rots at byte %d of %s %s", n, off, kind, file)
+	w.rotten.beyondPatch = w.rotten.beyondPatch || needsCopy(kind)
+	if hit := (rottenLog{n, logOf(file)}); !slices.Contains(w.rotten.logs, hit) {
+		w.rotten.logs = append(w.rotten.logs, hit)
+	}
+	return logOf(file)
+}
+
+// position picks a byte of a file. In a segment it avoids frames that no later frame declares durable: there recovery
+// cannot tell corruption from a torn write.
+func (w *World) position(rng *rand.Rand, fs vfs.FS, file string) (off int64, ok bool) {
+	size, err := fs.Size(file)
+	if err != nil || size == 0 {
+		return 0, false
+	}
+	if path.Ext(file) != ".log" {
+		return rng.Int64N(size), true
+	}
+	frames := durableFrames(fs, file)
+	if len(frames) == 0 {
+		return 0, false
+	}
+	f := frames[rng.IntN(len(frames))]
+	if rng.IntN(10) == 0 {
+		f = frame{bytes: segmentHeaderBytes}
+	}
+	id := frameID{logOf(file), f.index}
+	if w.rotten.entries[id] {
+		return 0, false
+	}
+	if w.rotten.entries == nil {
+		w.rotten.entries = map[frameID]bool{}
+	}
+	w.rotten.entries[id] = true
+	return f.off + rng.Int64N(f.bytes), true
+}
+
+// The layout of segments; see docs/format/segment.md.
+const (
+	segmentHeaderBytes = 4096
+	frameHeaderBytes   = 56
+)
+
+type frame struct {
+	off, bytes int64
+	index      uint64
+}
+
+// durableFrames lists the frames of a segment that a later one declares durable. It stops at a broken link, so also at
+// an earlier flip in a header.
+func durableFrames(fs vfs.FS, file string) (frames []frame) {
+	f, err := fs.Open(file)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	le, head := binary.LittleEndian, make([]byte, frameHeaderBytes)
+	if _, err := f.ReadAt(head[:4], segmentHeaderBytes-4); err != nil {
+		return nil
+	}
+	synced := int64(0)
+	for off := int64(segmentHeaderBytes); ; {
+		link := le.Uint32(head)
+		if _, err := f.ReadAt(head, off); err != nil || le.Uint32(head[8:]) != link || link == 0 {
+			break
+		}
+		next := frame{off, frameHeaderBytes + int64(le.Uint32(head[4:])), le.Uint64(head[16:])}
+		frames, synced = append(frames, next), min(off, int64(le.Uint32(head[52:])))
+		off += (next.bytes + 7) &^ 7
+	}
+	return slices.DeleteFunc(frames, func(f frame) bool { return f.off+f.bytes > synced })
+}
+
+// kindOf classifies a file of a log, "" if it holds no data.
+func kindOf(file string) string {
+	kind := ""
+	switch dir, ext := path.Base(path.Dir(file)), path.Ext(file); {
+	case ext == ".tmp", path.Base(file) == "log":
+	case dir == "log" && ext == ".log":
+		kind = "segment"
+	case dir == "log" && ext == ".tab":
+		kind = "offsets table"
+	case dir == "ckpt":
+		kind = "checkpoint"
+	case dir == "packs", dir == "merged":
+		kind = "pack"
+	case dir == "files":
+		kind = "compacted file"
+	case dir == "index", dir == "keys":
+		kind = dir + " file"
+	}
+	if kind != "" && strings.HasPrefix(file, "data/metadata/") {
+		return "metadata " + kind
+	}
+	return kind
+}
+
+func needsCopy(kind string) bool {
+	return strings.HasSuffix(kind, "checkpoint") || kind == "pack" || kind == "compacted file"
+}
+
+// logOf is the directory of the replica that a file belongs to.
+func logOf(file string) string {
+	if parts := strings.Split(file, "/"); parts[1] == "shards" {
+		return path.Join(parts[:3]...)
+	}
+	return "data/metadata"
+}
+
+func filesUnder(fs vfs.FS, dir string) (files []string) {
+	names, err := fs.List(dir)
+	if err != nil {
+		return []string{dir}
+	}
+	for _, name := range names {
+		files = append(files, filesUnder(fs, path.Join(dir, name))...)
+	}
+	return files
+}
+
+// awaitRepair checks that no replica stays corrupt. It uses the offline verifier, not what the nodes report.
+func (w *World) awaitRepair() {
+	deadline := time.Now().Add(w.profile.patience)
+	for _, hit := range w.rotten.logs {
+		for problem := hit.problem(); problem != nil; problem = hit.problem() {
+			if time.Now().After(deadline) {
+				w.violate("%v is still corrupt: %v", hit.node, problem)
+			}
+			if !w.sleep(scrubInterval / 4) {
+				return
+			}
+		}
+	}
+}
+
+func (r rottenLog) problem() error {
+	r.node.mu.Lock()
+	fs := r.node.disk.Copy(vfs.ProcessCrash)
+	r.node.mu.Unlock()
+	if _, err := fs.List(r.dir); err != nil || r.node.retired.Load() {
+		return nil // the replica was moved away
+	}
+	report, err := raftlog.Verify(fs, r.dir)
+	problems := report.Problems
+	if err == nil && len(problems) == 0 && r.dir != "data/metadata" {
+		var index rocketcore.IndexReport
+		index, err = rocketcore.VerifyIndex(fs, r.dir)
+		problems = index.Problems
+	}
+	if len(problems) > 0 {
+		return fmt.Errorf("%s: %w", r.dir, problems[0])
+	}
+	return err
+}
