@@ -89,7 +89,7 @@ func shapeOf(t reflect.Type) string {
 	switch t {
 	case nil, reflect.TypeFor[none](), reflect.TypeFor[file]():
 		return "none"
-	case reflect.TypeFor[time.Time](), reflect.TypeFor[[]byte](), reflect.TypeFor[string]():
+	case reflect.TypeFor[time.Time](), reflect.TypeFor[[]byte]():
 		return "string"
 	}
 	switch t.Kind() {
@@ -99,6 +99,8 @@ func shapeOf(t reflect.Type) string {
 		return "[]" + shapeOf(t.Elem())
 	case reflect.Map:
 		return "map " + shapeOf(t.Elem())
+	case reflect.String:
+		return "string"
 	case reflect.Bool:
 		return "boolean"
 	case reflect.Float64:
