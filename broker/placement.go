@@ -17,6 +17,9 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 	}
 	c.Usage = b.usage
 	moves := b.metrics.Counters("duolog_shard_moves_total", "Moves of shards that this node has started, by reason.", "reason")
+	for _, reason := range placement.MoveReasons {
+		moves.With(string(reason)) // from zero, or a rate would miss the first move
+	}
 	c.Moved = func(reason placement.Reason) { moves.With(string(reason)).Inc() }
 	gauge := func(name, help string, read func(*image.Image) int) {
 		b.metrics.GaugeFunc(name, help, func() float64 {

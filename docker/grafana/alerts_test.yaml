@@ -20,4 +20,42 @@ tests:
             exp_annotations:
               summary: "one:8080 does not answer"
               description: "its log ends with one line that says why; /readyz says how far a start is"
+              runbook: docs/troubleshooting.md#a-node-is-down
       - {<<: *down, eval_time: 2d}
+  - name: one move that does not finish alerts, a series of moves does not; rack violations and skew alert once per cluster
+    interval: 1m
+    input_series:
+      - {series: 'duolog_shards_moving{job="stuck", instance="one"}', values: '1x400'}
+      - {series: 'duolog_shard_moves_total{job="stuck", instance="one", reason="evacuate"}', values: '1x400'}
+      - {series: 'duolog_shards_moving{job="busy", instance="one"}', values: '1x400'}
+      - {series: 'duolog_shard_moves_total{job="busy", instance="one", reason="replicas"}', values: '0+1x400'}
+      - {series: 'duolog_shards_rack_violations{job="stuck", instance="one"}', values: '2x400'}
+      - {series: 'duolog_shards_rack_violations{job="stuck", instance="two"}', values: '2x400'}
+      - {series: 'duolog_replica_skew{job="stuck", instance="one"}', values: '1x400'}
+      - {series: 'duolog_leader_skew{job="stuck", instance="one"}', values: '3x400'}
+      - {series: 'duolog_replica_skew{job="busy", instance="one"}', values: '1x400'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: DuologMoveNotFinishing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: stuck}
+            exp_annotations:
+              summary: "1 shards have been moving for more than an hour"
+              description: "duolog doctor names the shards and their nodes; check that those nodes run and have free space"
+              runbook: docs/troubleshooting.md#a-move-or-a-drain-does-not-finish
+      - eval_time: 70m
+        alertname: DuologRackViolation
+        exp_alerts:
+          - exp_labels: {severity: warning, job: stuck}
+            exp_annotations:
+              summary: "2 shards have replicas in one rack although another is available"
+              description: "duolog node rebalance --dry-run shows the planned moves and the pinned shards"
+              runbook: docs/troubleshooting.md#the-cluster-is-unbalanced
+      - eval_time: 370m
+        alertname: DuologUnbalanced
+        exp_alerts:
+          - exp_labels: {severity: warning, job: stuck}
+            exp_annotations:
+              summary: "nodes differ by 3 replicas or preferred leaders"
+              description: "duolog doctor says why the balancer has not corrected it"
+              runbook: docs/troubleshooting.md#the-cluster-is-unbalanced

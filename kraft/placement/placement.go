@@ -67,6 +67,9 @@ const (
 	BalanceLeaders  Reason = "leaders"
 )
 
+// MoveReasons are the reasons for which an existing shard is moved.
+var MoveReasons = []Reason{Evacuate, Replicate, SpreadRacks, BalanceReplicas, BalanceLeaders}
+
 // Required reports whether the move is made even if the balancer is disabled or paused.
 func (r Reason) Required() bool { return r == Create || r == Evacuate || r == Replicate }
 

@@ -240,13 +240,18 @@ func alerts(t *testing.T) (queries []query) {
 	return queries
 }
 
-// explains looks for the texts of an alert.
+// explains looks for the texts of an alert, and for the section that its runbook names.
 func explains(annotations map[string]string) error {
 	var missing []error
 	for _, key := range []string{"summary", "description"} {
 		if annotations[key] == "" {
 			missing = append(missing, fmt.Errorf("says nothing under %s", key))
 		}
+	}
+	page, anchor, _ := strings.Cut(annotations["runbook"], "#")
+	text, err := os.ReadFile(filepath.Join(grafana, "..", "..", page))
+	if err != nil || !strings.Contains(strings.ToLower(string(text)), "\n## "+strings.ReplaceAll(anchor, "-", " ")+"\n") {
+		missing = append(missing, fmt.Errorf("links to no runbook: %q", annotations["runbook"]))
 	}
 	return errors.Join(missing...)
 }
