@@ -276,7 +276,7 @@ func (n *Node) mind(ctx context.Context) {
 	lapsed := n.watch.lapsed(n.Image(), n.uptime())
 	n.watching.Unlock()
 	for _, fence := range lapsed {
-		n.cfg.Logger.Warn("a node is not heard of and hidden from clients", "node", fence.Node, "session", n.cfg.Options.Session)
+		n.cfg.Logger.Warn("fencing node: no heartbeat within the session timeout", "node", fence.Node, "session", n.cfg.Options.Session)
 		if err := n.proposeFence(ctx, fence); err != nil {
 			n.cfg.Logger.Warn("a node can't be hidden from clients", "node", fence.Node, "err", err)
 		}

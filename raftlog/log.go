@@ -115,7 +115,7 @@ func prepare(cfg Config) (*Log, error) {
 	}
 	l := &Log{
 		cfg: cfg, opt: cfg.Options, configuring: newTurn(),
-		logger: cfg.Logger.With("log", cfg.UID.String()[:8], "replica", uint64(cfg.Replica)),
+		logger: cfg.Logger.With("log_uid", cfg.UID.String()[:8], "replica", uint64(cfg.Replica)),
 	}
 	l.segmentBytes.Store(l.opt.SegmentBytes)
 	l.noReadAhead.Store(l.opt.NoReadAhead)

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -358,7 +359,8 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 		}
 		s.mu.Unlock()
 		if err != nil {
-			if l.ctx.Err() == nil && !l.declining() {
+			// At shutdown, the transport is cancelled before the log is closed.
+			if l.ctx.Err() == nil && !l.declining() && !errors.Is(err, context.Canceled) {
 				l.logger.Warn("cannot pull a snapshot; the leader will offer it again", "index", meta.GetIndex(), "err", err)
 			}
 			return
