@@ -226,6 +226,11 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 		}
 		out.Checkpoints = append(out.Checkpoints, Index(c.Index))
 	}
+	// Without a frame behind them, lost entries at the end look like a torn tail; only the checkpoint tells.
+	if len(out.Problems) == 0 && len(out.Checkpoints) > 0 && (out.Checkpoints[0] > out.Last || out.Checkpoints[0]+1 < out.First) {
+		out.Problems = append(out.Problems, fmt.Errorf("%w: %s has entries %d to %d, and the checkpoint is at entry %d",
+			ErrCorrupt, path.Join(gen, "log"), out.First, out.Last, out.Checkpoints[0]))
+	}
 	err = out.verifyFiles(fs, dir)
 	return out, err
 }

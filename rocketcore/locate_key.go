@@ -187,7 +187,7 @@ func (f *finder) visit(sequence uint64, queue int32, p message.Position) (more b
 	if err == nil {
 		return f.batch(v, &b)
 	}
-	if f.store.machine.moved(v, message.Offset(at.Base)) {
+	if errors.Is(err, errLost) || f.store.machine.moved(v, message.Offset(at.Base)) {
 		return true, nil
 	}
 	f.pass(err)
@@ -332,6 +332,9 @@ func (s *Store) hiddenBatch(t *state.HiddenBatch) (message.Batch, error) {
 	cmd, err := state.ReadAppend(buf)
 	if err != nil || state.Damage(cmd.Batch, p.Count) != "" {
 		return nil, s.corrupt(&p, "the batch does not match its checksum")
+	}
+	if cmd.Lost {
+		return message.Blank(message.BatchHeaderBytes, 0, 0), nil
 	}
 	return cmd.Batch, nil
 }

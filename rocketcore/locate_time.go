@@ -54,6 +54,9 @@ func (s *Store) offsetAt(v *view, timeMs int64) (message.Offset, int64, bool, er
 // recordAt finds a batch's first kept record at or after a time.
 func (s *Store) recordAt(v *view, p place, timeMs int64) (message.Offset, int64, bool, error) {
 	f, err := s.load(v, p)
+	if errors.Is(err, errLost) {
+		return 0, 0, false, nil
+	}
 	if err != nil {
 		return 0, 0, false, err
 	}
@@ -133,6 +136,9 @@ func (s *Store) offsetOfMaxTime(v *view) (message.Offset, int64, bool, error) {
 // maxTimeOf is the greatest time of a batch's kept records.
 func (s *Store) maxTimeOf(v *view, p place) (int64, error) {
 	f, err := s.load(v, p)
+	if errors.Is(err, errLost) {
+		return math.MinInt64, nil
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -86,6 +86,7 @@ type Found struct {
 	HasTagHash bool
 	Size       int // bytes that it takes in the log
 
+	lost    bool          // an offline repair has removed its records
 	left    int           // records, if the batch was compacted
 	command []byte        // the whole append command, if the loader was to show it
 	kept    *decodedBatch // if its records are in memory and it was not read
@@ -173,6 +174,10 @@ func (s *Store) readView(v view, from message.Offset, o ReadOptions, result *Rea
 		if result.Next = from; n > 0 {
 			result.Next = result.Batches[n-1].End()
 		}
+	}
+	if err == nil && result.skipLost(v.end, &o) {
+		result.Release()
+		return s.readView(v, result.Next, o, result)
 	}
 	if err == nil {
 		err = s.isolate(&v, &o, result)

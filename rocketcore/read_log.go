@@ -119,6 +119,9 @@ func (s *Store) load(v *view, p place) (Found, error) {
 	if err != nil {
 		return Found{}, err
 	}
+	if found[0].lost {
+		return Found{}, errLost
+	}
 	return found[0], nil
 }
 
@@ -198,6 +201,10 @@ func (l *loader) verify(p *place, b []byte, out []Found) ([]Found, error) {
 		return out, err
 	}
 	f := &out[len(out)-1]
+	if cmd.Lost {
+		f.setLost() // without a command, so that compaction drops it
+		return out, nil
+	}
 	if cmd.LogAppendTime {
 		cmd.Batch.SetLogAppendTime(f.Time)
 	}

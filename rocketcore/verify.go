@@ -2,6 +2,7 @@ package rocketcore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 
@@ -43,7 +44,7 @@ func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 		return v.report, err
 	}
 	names, err := index.List(fs, v.dir)
-	if err != nil {
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) { // the next start makes it
 		return v.report, err
 	}
 	v.present = map[index.Name]bool{}

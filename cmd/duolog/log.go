@@ -25,12 +25,12 @@ type logs struct {
 func newLog() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "log",
-		Short: "Look into the logs of a stopped node",
+		Short: "Inspect and repair the logs of a stopped node",
 	}
 	l := &logs{fs: vfs.Disk{}}
 	cmd.PersistentFlags().StringVar(&l.dataDir, "data-dir", "data", "data directory of the node")
 	cmd.PersistentFlags().StringVarP(&l.output, "output", "o", "text", "text, or json with one object a line")
-	cmd.AddCommand(l.dump(), l.verify())
+	cmd.AddCommand(l.dump(), l.verify(), l.repair())
 	return cmd
 }
 

@@ -20,7 +20,8 @@ func TestBackupOfCorruptReplica(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	nodes, err := node.StartCluster(ctx, node.Options{DataDir: t.TempDir(), Args: []string{"--log-segment-bytes=1048576"}}, 3)
+	nodes, err := node.StartCluster(ctx,
+		node.Options{DataDir: t.TempDir(), Args: []string{"--log-segment-bytes=1048576"}}, 3)
 	must.OK(t, err)
 	defer killAll(nodes)
 	client := connect(t, kafkaOf(nodes), kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -7,8 +7,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// CopyChecker verifies the segments of a copied log and changes nothing. File checks the contents of each segment; Chain
-// then checks that they form one log, without reading the contents again.
+// CopyChecker verifies the segments of a copied log and changes nothing. File checks the contents of each segment;
+// Chain then checks that they form one log, without reading the contents again.
 type CopyChecker struct {
 	FS  vfs.FS
 	UID [16]byte

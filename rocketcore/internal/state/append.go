@@ -17,6 +17,7 @@ type Append struct {
 	HasTag        bool
 	LogAppendTime bool // the records' time is the log's
 	Keyless       bool // no record has a key by which it can be found
+	Lost          bool // an offline repair has removed the records: the batch is a header and zeros
 	Attributes    []byte
 	Batch         message.Batch
 }
@@ -45,6 +46,7 @@ const AppendHead = 36
 const (
 	flagTag     = 1 << 0
 	flagLogTime = 1 << 1
+	flagLost    = 1 << 2
 )
 
 // hintKeyless spares a look into the batch. Who does not know a hint does without; none was given by earlier programs.
@@ -87,6 +89,9 @@ func (a *Append) Head() []byte {
 	if a.LogAppendTime {
 		flags |= flagLogTime
 	}
+	if a.Lost {
+		flags |= flagLost
+	}
 	hints := uint16(0)
 	if a.Keyless {
 		hints |= hintKeyless
@@ -110,7 +115,7 @@ func (a *Append) decode(head, body []byte) error {
 	flags, n := binary.LittleEndian.Uint16(head[20:]), int(binary.LittleEndian.Uint32(head[28:]))
 	*a = Append{
 		Tag: int32(binary.LittleEndian.Uint32(head[24:])), HasTag: flags&flagTag != 0, LogAppendTime: flags&flagLogTime != 0,
-		Keyless: binary.LittleEndian.Uint16(head[22:])&hintKeyless != 0,
+		Keyless: binary.LittleEndian.Uint16(head[22:])&hintKeyless != 0, Lost: flags&flagLost != 0,
 	}
 	copy(a.Queue.Topic[:], head)
 	a.Queue.Number = int32(binary.LittleEndian.Uint32(head[16:]))
@@ -128,7 +133,7 @@ func (a *Append) decode(head, body []byte) error {
 	if len(a.Attributes) == 0 {
 		a.Attributes = nil
 	}
-	if flags&^(flagTag|flagLogTime) != 0 || len(a.Batch) < message.BatchHeaderBytes {
+	if flags&^(flagTag|flagLogTime|flagLost) != 0 || len(a.Batch) < message.BatchHeaderBytes {
 		return ErrUndecodable
 	}
 	return nil
@@ -198,7 +203,10 @@ func (a *Append) describe(d *Description, whole []byte, records bool) {
 	d.add("keyless", a.Keyless)
 	d.add("beside", len(a.Attributes))
 	d.add("crc-ok", sound == nil)
-	d.Parts = append(d.Parts, describeBatch(a.Batch, records))
+	if a.Lost {
+		d.add("lost", true)
+	}
+	d.Parts = append(d.Parts, describeBatch(a.Batch, records && !a.Lost))
 	if len(a.Attributes) > 0 {
 		d.Parts = append(d.Parts, describeAttributes(a.Attributes)...)
 	}

@@ -35,6 +35,9 @@ const (
 	KindSettle      = 41
 	KindMoveLent    = 42
 	KindPlaceLeases = 43
+
+	// Never proposed: an offline repair writes it.
+	KindSkip = raftlog.KindPadding
 )
 
 // commands is the table of all kinds. The names are for inspectors.
@@ -65,6 +68,8 @@ var commands = [...]struct {
 	KindSettle:      {"settle", func() Command { return new(Settle) }},
 	KindMoveLent:    {"move-lent", func() Command { return new(MoveLent) }},
 	KindPlaceLeases: {"place-leases", func() Command { return new(PlaceLeases) }},
+
+	KindSkip: {"skip", func() Command { return new(Skip) }},
 }
 
 // Version is the version of every kind that this program proposes.

@@ -145,6 +145,9 @@ func (t *Producers) restored() {
 func (s *applying) checkProducer(q *queueRow, b *Batch, count int, base message.Offset) (*Appended, error) {
 	header := b.Append.Batch
 	id := header.ProducerID()
+	if id == UnknownProducer && b.Append.Lost {
+		s.Producers.forgetSilent(q.value.ID)
+	}
 	if id < 0 || s.faults.ForgetProducers {
 		return nil, nil
 	}

@@ -1,0 +1,74 @@
+package checkpoint
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/duolog/duolog/internal/vfs"
+)
+
+// Survey is the state of a directory of checkpoints.
+type Survey struct {
+	Intact []*Snapshot // newest first
+	// Of the newest manifest that is intact itself, whatever its runs are like; nil if there is none.
+	Newest  *Meta
+	Damaged []error
+
+	dir   string
+	names []string
+}
+
+// TakeSurvey reads every checkpoint in dir and changes nothing.
+func TakeSurvey(fs vfs.FS, dir string) (*Survey, error) {
+	names, err := fs.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	v, store := &Survey{dir: dir, names: names}, &Store{fs: fs, dir: dir}
+	for _, name := range slices.Backward(names) {
+		if !strings.HasSuffix(name, manifestSuffix) {
+			continue
+		}
+		if b, err := vfs.ReadFile(fs, path.Join(dir, name), maxManifest); err == nil && v.Newest == nil {
+			if m, _, err := decodeManifest(b); err == nil {
+				v.Newest = &m
+			}
+		}
+		snap, err := store.load(name)
+		if err == nil {
+			err = snap.Verify()
+		}
+		if err != nil {
+			v.Damaged = append(v.Damaged, err)
+		} else {
+			v.Intact = append(v.Intact, snap)
+		}
+	}
+	return v, nil
+}
+
+// StageEmpty stages a checkpoint without records, and makes it the only intact one.
+func (v *Survey) StageEmpty(fs *vfs.Staged, m Meta) error {
+	name := path.Join(v.dir, manifestName(m.Index))
+	v.Intact = []*Snapshot{{Meta: m, store: &Store{fs: fs, dir: v.dir}}}
+	return fs.StageReplace(name, name, encodeManifest(m, nil))
+}
+
+// Keep stages the removal of everything but the n newest intact checkpoints: manifests first, then their runs.
+func (v *Survey) Keep(fs *vfs.Staged, n int) {
+	used := map[string]bool{}
+	for _, p := range v.Intact[:min(n, len(v.Intact))] {
+		used[manifestName(p.Index)] = true
+		for _, r := range p.runs {
+			used[r.name] = true
+		}
+	}
+	for _, suffix := range []string{manifestSuffix, runSuffix} {
+		for _, name := range v.names {
+			if !used[name] && strings.HasSuffix(name, suffix) {
+				fs.StageRemove(path.Join(v.dir, name))
+			}
+		}
+	}
+}

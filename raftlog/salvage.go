@@ -1,0 +1,262 @@
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/packs"
+	"github.com/duolog/duolog/raftlog/internal/segment"
+)
+
+// Salvage is the repair of a stopped replica without a peer: what is damaged is given up, and everything else keeps its
+// place. All changes are staged and verified before any is made; they are ordered so that a crash between two of them
+// leaves a directory that Salvage accepts again.
+
+// ErrReplicated says that Salvage would make the replica's log differ from those of its peers.
+var ErrReplicated = errors.New("the log has other replicas, and would differ from theirs afterwards")
+
+// ErrUnknownEffect says that a damaged entry is newer than the checkpoint, so that the offsets of the records behind it
+// depend on bytes that are lost. SalvageOptions.Truncate gives these records up.
+var ErrUnknownEffect = errors.New("the entry is newer than the checkpoint, and what it changed is unknown")
+
+// SalvageMachine knows the commands of a log. The metadata log has none: its checkpoint says all that matters.
+type SalvageMachine interface {
+	// Restore is called first, with the checkpoint that the replica will start from.
+	Restore(Checkpoint) error
+	// Sections lists the parts of an entry that have checksums of their own.
+	Sections(*Entry) []Section
+	// Blank replaces the damaged sections of an entry by placeholders, in the entry's memory.
+	Blank(*Entry) error
+	// Rebuild makes commands that store what a damaged entry stored, from the machine's index. ok is false if the index
+	// does not cover the entry.
+	Rebuild(sequence uint64, index Index, segment []byte) (e RebuiltEntry, ok bool)
+	// RebuildPack does the same for the commands that a pack has lost.
+	RebuildPack(*DamagedPack) ([]RebuiltEntry, error)
+	// Truncate says that the log will end within a segment. Dropped is shown the intact entries that are given up.
+	Truncate(sequence uint64)
+	Dropped(*Entry)
+	// Entry is shown the whole log as it will be, if any file has changed. Files follows, for the files of Log.Files.
+	Entry(*Entry) error
+	Files(fs *vfs.Staged, names []string) error
+}
+
+// SalvageConfig says which replica to salvage.
+type SalvageConfig struct {
+	FS      *vfs.Staged
+	Dir     string
+	Machine SalvageMachine // may be nil
+	SalvageOptions
+}
+
+// SalvageOptions allow Salvage to do what it otherwise rejects.
+type SalvageOptions struct {
+	// Diverge allows the loss of applied entries although the log has other replicas.
+	Diverge bool
+	// Truncate ends the log of a machine before an entry of unknown effect.
+	Truncate bool
+}
+
+// salvage is one run of Salvage.
+type salvage struct {
+	SalvageConfig
+	id         Identity
+	generation string
+	from       *checkpoint.Snapshot
+	restarted  bool // from is the empty state at the beginning of the log
+	replicated bool
+	fellBack   bool // a newer checkpoint is damaged
+	// rebuilt says that entries up to the checkpoint are replaced; blanked, that later ones are replaced or dropped.
+	rebuilt, blanked bool
+	notes            []string
+}
+
+// Salvage stages the repair of a replica and describes it in notes. After an error the staged changes are incomplete
+// and must be discarded.
+func Salvage(cfg SalvageConfig) (notes []string, err error) {
+	s := &salvage{SalvageConfig: cfg}
+	if s.id, err = Identify(cfg.FS, cfg.Dir); err != nil {
+		return nil, err
+	}
+	s.generation = path.Join(cfg.Dir, strconv.Itoa(s.id.Generation))
+	survey, err := s.chooseCheckpoint()
+	if err == nil {
+		err = s.salvageFiles(survey)
+	}
+	if err == nil {
+		err = s.check()
+	}
+	if err != nil && s.replicated && !cfg.Diverge && !errors.Is(err, ErrReplicated) {
+		err = fmt.Errorf("%w: %w", ErrReplicated, err)
+	}
+	return s.notes, err
+}
+
+func (s *salvage) note(format string, args ...any) {
+	s.notes = append(s.notes, fmt.Sprintf(format, args...))
+}
+
+func (s *salvage) sub(name string) string { return path.Join(s.generation, name) }
+
+// chooseCheckpoint finds the newest intact checkpoint. Without one, a log that is still complete can be applied again
+// from its beginning.
+func (s *salvage) chooseCheckpoint() (*checkpoint.Survey, error) {
+	survey, err := checkpoint.TakeSurvey(s.FS, s.sub(ckptPrefix))
+	if err != nil {
+		return nil, err
+	}
+	none := errors.Join(append([]error{errors.New("no checkpoint is intact")}, survey.Damaged...)...)
+	conf := &raftpb.ConfState{}
+	if survey.Newest == nil || proto.Unmarshal(survey.Newest.Members, conf) != nil {
+		return nil, none
+	}
+	s.replicated = !soleVoter(conf, s.id.Replica)
+	if len(survey.Intact) == 0 {
+		segments, err := segment.Files(s.FS, s.sub(logPrefix))
+		if err != nil {
+			return nil, err
+		}
+		salvaged, err := segment.Salvaged(s.FS, s.sub(logPrefix))
+		complete := len(segments) > 0 && strings.HasPrefix(segments[0], fmt.Sprintf("%020d-", genesis+1))
+		if err != nil || salvaged || !complete || s.replicated {
+			return nil, errors.Join(none, err)
+		}
+		s.restarted = true
+		err = survey.StageEmpty(s.FS, checkpoint.Meta{
+			UID: s.id.UID, Replica: uint64(s.id.Replica), Top: survey.Newest.Top, Index: genesis, Term: genesis,
+			Members: survey.Newest.Members,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	s.from = survey.Intact[0]
+	if len(survey.Damaged) > 0 {
+		s.fellBack = true
+		s.note("a checkpoint is corrupt; the next start applies the log from entry %d", s.from.Index+1)
+		survey.Keep(s.FS, 2)
+	}
+	if s.Machine == nil {
+		return survey, nil
+	}
+	return survey, s.Machine.Restore(restored{s.from})
+}
+
+func (s *salvage) salvageFiles(survey *checkpoint.Survey) error {
+	floor := segment.Floor{Index: s.from.Index, Term: s.from.Term}
+	err := segment.Salvage(s.FS, s.id.UID, s.sub(logPrefix), floor, func(h *segment.Hole) ([]byte, error) {
+		payload, err := s.mendEntry(h)
+		if s.rebuilt {
+			survey.Keep(s.FS, 1) // before the segment changes: a start from an older checkpoint would apply the entry
+		}
+		return payload, err
+	}, func(f Frame) {
+		s.Machine.Dropped(&Entry{Index: Index(f.Index), Time: f.Time, Commands: explain("", f).Commands})
+	})
+	if err == nil {
+		err = packs.Salvage(s.FS, s.sub(packPrefix), s.sub(mergedDir), s.id.UID, s.mendPack)
+	}
+	if err != nil {
+		return err
+	}
+	names, err := MachineFiles(s.FS, s.Dir)
+	if err != nil {
+		return err
+	}
+	var files VerifyReport
+	files.Identity = s.id
+	if err := files.verifyFiles(s.FS, s.Dir); err != nil || len(s.FS.Changes()) == 0 && len(files.Problems) == 0 {
+		return err
+	}
+	if err := s.replay(); err != nil || s.Machine == nil {
+		return err
+	}
+	return s.Machine.Files(s.FS, names)
+}
+
+// replay shows the machine every entry that is in effect, in order.
+func (s *salvage) replay() error {
+	segments, err := segment.Files(s.FS, s.sub(logPrefix))
+	if err != nil {
+		return err
+	}
+	first, err := segment.ReadHeader(s.FS, path.Join(s.sub(logPrefix), segments[0]))
+	if err != nil {
+		return err
+	}
+	show := func(e *Entry) error {
+		if s.Machine == nil || len(e.Commands) == 0 || e.Commands[0].Kind >= firstOwnKind {
+			return nil
+		}
+		return s.Machine.Entry(e)
+	}
+	var sequence uint64
+	var pending []Entry // not known to be committed: a later frame may supersede them
+	flush := func(upTo Index) (err error) {
+		for ; len(pending) > 0 && pending[0].Index <= upTo && err == nil; pending = pending[1:] {
+			err = show(&pending[0])
+		}
+		return err
+	}
+	err = Inspect(s.FS, s.Dir, Inspector{
+		PackedEntry: func(_ string, e *Entry) error {
+			if uint64(e.Index) >= first.First {
+				return nil // a crash has left both the pack and its segment
+			}
+			return show(e)
+		},
+		Segment: func(_ string, h SegmentHeader) { sequence = h.Sequence },
+		Frame: func(f InspectedFrame) error {
+			if f.Kind != segment.KindEntry {
+				return nil
+			}
+			if f.Type == frameConfChange && f.Index > s.from.Index {
+				s.replicated = true
+			}
+			e := Entry{Index: Index(f.Index), Term: Term(f.Term), Time: f.Time}
+			if len(f.Commands) > 0 && f.Undecodable == nil {
+				e.Commands, _ = parseCommands(nil, bytes.Clone(f.Payload),
+					Place{Segment: sequence, Offset: uint32(f.PayloadOffset())})
+			}
+			pending = append(slices.DeleteFunc(pending, func(p Entry) bool { return p.Index >= e.Index }), e)
+			return flush(Index(f.Commit))
+		},
+	})
+	return errors.Join(err, flush(1<<64-1))
+}
+
+// CheckpointForSalvage writes a checkpoint if this replica is the only one, or is corrupt and was not repaired. Salvage
+// can rebuild any entry that a checkpoint has, so a node calls this when it stops.
+func (l *Log) CheckpointForSalvage() error {
+	if !l.loneVoter() && !l.Corrupt() || l.Failed() != nil || l.ckpt().Newest().Index >= l.applied.Load() {
+		return nil
+	}
+	return l.Checkpoint()
+}
+
+// check verifies the replica as it will be, and decides whether it may be changed so.
+func (s *salvage) check() error {
+	if len(s.FS.Changes()) == 0 {
+		return nil
+	}
+	differs := slices.ContainsFunc(s.FS.Changes(), func(c vfs.Change) bool { return !c.Removed })
+	switch {
+	case s.replicated && s.restarted:
+		return errors.New("no checkpoint is intact, and the members of the log have changed since it began")
+	case s.replicated && differs && !s.Diverge:
+		return ErrReplicated
+	case s.replicated && s.blanked:
+		return errors.New("entries behind the checkpoint are corrupt, and other replicas may still need them")
+	}
+	r, err := Verify(s.FS, s.Dir)
+	return errors.Join(append(r.Problems, err)...)
+}

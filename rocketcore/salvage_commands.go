@@ -1,0 +1,362 @@
+package rocketcore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"path"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// The checkpoint has the effects of an applied entry, so the entry only has to tell its readers which batches it stored
+// and delivered. The index knows exactly that. A damaged entry is therefore rebuilt from its rows: intact batches stay
+// at their places, the others become placeholders of the same size, and all other commands are dropped. An index that
+// is rebuilt from the result has the same rows.
+
+// row is a batch of an entry, as the index has it.
+type row struct {
+	index.Entry
+	queue  uint64
+	hidden *index.Hidden // if the batch got no offsets from this entry
+	ref    *index.Ref    // if it was stored before
+	ending *index.Ending // if it is a control batch
+}
+
+func (r *row) end() uint32 { return r.Offset + uint32(r.Size) }
+
+// segmentRows is the index of one segment.
+type segmentRows struct {
+	sequence    uint64
+	first, last uint64           // the entries that it covers
+	entries     map[uint64][]row // each in order of positions
+	moments     []index.Moment
+}
+
+// rowsOf loads the index of a segment from its sidecar or from the checkpoint; nil if neither has it.
+func (s *salvager) rowsOf(sequence uint64) *segmentRows {
+	if s.rows == nil || s.rows.sequence != sequence {
+		s.rows = s.loadRows(sequence)
+	}
+	if s.rows.last == 0 {
+		return nil
+	}
+	return s.rows
+}
+
+func (s *salvager) loadRows(sequence uint64) *segmentRows {
+	g, byPosition := &segmentRows{sequence: sequence, entries: map[uint64][]row{}}, map[uint64]*row{}
+	at := func(position uint64) *row {
+		if byPosition[position] == nil {
+			byPosition[position] = &row{}
+		}
+		return byPosition[position]
+	}
+	in := index.Inspector{
+		Header: func(h index.Header) { g.first, g.last = h.First, h.Last },
+		Entry:  func(run index.Run, e index.Entry) { r := at(e.At()); r.Entry, r.queue = e, run.Queue },
+		Moment: func(m index.Moment) { g.moments = append(g.moments, m) },
+		Ref:    func(ref index.Ref) { at(ref.At).ref = &ref },
+		Ending: func(e index.Ending) { at(e.At).ending = &e },
+		Hidden: func(h index.Hidden) {
+			p := message.Position(h.At)
+			*at(h.At) = row{queue: h.Queue, hidden: &h, Entry: index.Entry{
+				Count: int(h.Count), Offset: h.Offset, Size: int(h.Size), Index: p.Index(), Ordinal: p.Ordinal(),
+				Tag:    h.Tag,
+				HasTag: h.HasTag,
+			}}
+		},
+	}
+	if !s.indexIsCurrent() || index.Inspect(s.fs, path.Join(s.dir, "index"), s.id.UID, index.Name{Number: sequence},
+		in) != nil {
+		m := s.pieces[sequence]
+		if m == nil {
+			return &segmentRows{sequence: sequence}
+		}
+		clear(byPosition)
+		g.first, g.last, g.moments = m.From(), s.covered, nil
+		m.Inspect(in)
+	}
+	for _, position := range slices.Sorted(maps.Keys(byPosition)) {
+		r := byPosition[position]
+		g.entries[r.Index] = append(g.entries[r.Index], *r)
+	}
+	return g
+}
+
+// Rebuild makes the commands of a damaged entry in a segment.
+func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte) (raftlog.RebuiltEntry, bool) {
+	g := s.rowsOf(sequence)
+	if g == nil || uint64(entry) < g.first || uint64(entry) > g.last {
+		return raftlog.RebuiltEntry{}, uint64(entry) <= s.covered && s.state.Queues.Len() == 0 // no batch is needed
+	}
+	stored := func(r *row) []byte { return segment[min(int(r.Offset), len(segment)):min(int(r.end()), len(segment))] }
+	if uint64(entry) > s.covered {
+		s.firstRebuilt = cmp.Or(s.firstRebuilt, uint64(entry))
+		s.learnQueues(g, stored)
+		for _, r := range g.entries[uint64(entry)] {
+			if _, known := s.keys[r.queue]; !known {
+				return raftlog.RebuiltEntry{}, false
+			}
+		}
+	}
+	return s.rebuild(g, g.entries[uint64(entry)], false, stored), true
+}
+
+// RebuildPack makes commands for the rows that no intact command of a pack accounts for.
+func (s *salvager) RebuildPack(p *raftlog.DamagedPack) (entries []raftlog.RebuiltEntry, err error) {
+	g := s.rowsOf(p.Sequence)
+	if g != nil && p.Guessed && s.pieces[p.Sequence] == nil {
+		p.First, p.Last = raftlog.Index(g.first), raftlog.Index(g.last)
+	}
+	if len(p.Damaged) == 0 && !p.Incomplete {
+		return nil, nil
+	}
+	if g == nil {
+		return nil, fmt.Errorf("the index of segment %d is corrupt or missing, too", p.Sequence)
+	}
+	intact := map[uint64]bool{}
+	for i := range p.Intact {
+		for b := range state.Batches(&p.Intact[i]) {
+			intact[uint64(b.At)] = true
+		}
+	}
+	// find returns the damaged command that a row belongs to.
+	find := func(r *row) int {
+		return slices.IndexFunc(p.Damaged, func(c raftlog.DamagedCommand) bool {
+			return uint64(c.Index) == r.Index &&
+				(r.Refers || c.Offset <= r.Offset && r.end() <= c.Offset+uint32(len(c.Bytes)))
+		})
+	}
+	for _, entry := range slices.Sorted(maps.Keys(g.entries)) {
+		// A sidecar may be older than its pack, and have rows of batches that were not kept.
+		rows := slices.DeleteFunc(slices.Clone(g.entries[entry]), func(r row) bool {
+			if intact[r.At()] || r.Refers && !s.kept(&r) {
+				return true
+			}
+			return find(&r) < 0 && !(p.Incomplete && s.kept(&r))
+		})
+		if len(rows) == 0 {
+			continue
+		}
+		p.First, p.Last = min(cmp.Or(p.First, math.MaxUint64), raftlog.Index(entry)), max(p.Last, raftlog.Index(entry))
+		entries = append(entries, s.rebuild(g, rows, true, func(r *row) []byte {
+			if i := find(r); i >= 0 {
+				return p.Damaged[i].Bytes[r.Offset-p.Damaged[i].Offset:][:r.Size]
+			}
+			return nil
+		}))
+	}
+	return entries, nil
+}
+
+// learnQueues reads the queues that the checkpoint lacks from intact batches of a segment.
+func (s *salvager) learnQueues(g *segmentRows, stored func(*row) []byte) {
+	for _, rows := range g.entries {
+		for i := range rows {
+			r := &rows[i]
+			if _, known := s.keys[r.queue]; known || r.Refers || r.queue < s.state.NextQueue {
+				continue
+			}
+			if a, err := state.ReadAppend(stored(r)); err == nil {
+				s.keys[r.queue] = a.Queue
+			}
+		}
+	}
+}
+
+// kept reports whether a row's batch may still be needed.
+func (s *salvager) kept(r *row) bool {
+	if r.hidden != nil {
+		return true
+	}
+	q := s.state.Queues.Get(s.keys[r.queue])
+	return q != nil && q.ID == r.queue && r.End() > int64(q.Start)
+}
+
+// rebuild makes commands for rows of one entry. Stored returns what lies at a row's place.
+func (s *salvager) rebuild(g *segmentRows, rows []row, packed bool, stored func(*row) []byte) (e raftlog.RebuiltEntry) {
+	if len(rows) == 0 {
+		return e
+	}
+	e.Index, e.Term = raftlog.Index(rows[0].Index), s.state.Leaderships.At(rows[0].Index).Term
+	if i := sort.Search(len(g.moments), func(i int) bool { return g.moments[i].Index > rows[0].Index }); i > 0 {
+		e.Time = g.moments[i-1].Time
+	}
+	for next := 0; len(rows) > 0; {
+		if skipped := rows[0].Ordinal - next; skipped > 0 && !packed {
+			skip := &state.Skip{Records: uint32(skipped)}
+			e.Commands = append(e.Commands, raftlog.RebuiltCommand{Encode: fixed(skip)})
+		}
+		n := 1
+		for n < len(rows) && sameCommand(&rows[n-1], &rows[n]) {
+			n++
+		}
+		c := raftlog.RebuiltCommand{Note: uint32(rows[0].Ordinal)}
+		if rows[0].Refers {
+			c.Encode = s.delivery(rows[:n])
+		} else {
+			c.End, c.Encode = rows[n-1].end(), s.storage(rows[:n], e.Time, stored)
+		}
+		e.Commands = append(e.Commands, c)
+		next, rows = rows[n-1].Ordinal+rows[n-1].Count, rows[n:]
+	}
+	return e
+}
+
+// sameCommand reports whether two consecutive rows go into one command. Appends lie back to back only within one.
+func sameCommand(a, b *row) bool {
+	if a.Refers != b.Refers || a.Ordinal+a.Count != b.Ordinal {
+		return false
+	}
+	if a.Refers {
+		return (a.ref.Due == state.PreparedDue) == (b.ref.Due == state.PreparedDue)
+	}
+	return a.end() == b.Offset
+}
+
+func fixed(c state.Command) func(int) raftlog.Command {
+	return func(int) raftlog.Command { return state.Propose(c) }
+}
+
+// delivery makes the shortest command that delivers hidden batches.
+func (s *salvager) delivery(rows []row) func(int) raftlog.Command {
+	var queues []state.QueueID
+	var batches []state.HiddenBatch
+	for _, r := range rows {
+		q := state.QueueID{Key: s.keys[r.queue], ID: r.queue}
+		if !slices.Contains(queues, q) {
+			queues = append(queues, q)
+		}
+		batches = append(batches, state.HiddenBatch{
+			Due: r.ref.Due, At: r.ref.Body, Queue: uint32(slices.Index(queues, q)), Count: uint32(r.Count),
+			Size: uint32(r.Size), Tag: r.Tag, HasTag: r.HasTag,
+		})
+	}
+	if rows[0].ref.Due == state.PreparedDue {
+		return fixed(&state.Decide{Outcome: OutcomeCommit, Queues: queues, Batches: batches})
+	}
+	return fixed(&state.Recall{Deliver: true, Queues: queues, Batches: batches})
+}
+
+// storage makes the command for appends that lie back to back.
+func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) func(int) raftlog.Command {
+	appends := make([]state.Append, len(rows))
+	var ending *index.Ending
+	hidden, oneQueue := false, true
+	for i := range rows {
+		r := &rows[i]
+		a, err := state.ReadAppend(stored(r))
+		if err != nil || a.Bytes() != r.Size || state.Damage(a.Batch, r.Count) != "" {
+			if a = s.replacement(r, s.keys[r.queue], time); a.Lost {
+				a.Batch.SetProducerID(state.UnknownProducer)
+			}
+		}
+		appends[i], ending = a, cmp.Or(ending, r.ending)
+		hidden, oneQueue = hidden || r.hidden != nil, oneQueue && r.queue == rows[0].queue
+	}
+	switch first := rows[0]; {
+	case first.hidden != nil && first.hidden.Due == state.PreparedDue:
+		return func(slack int) raftlog.Command {
+			return state.Propose(&state.Prepare{Group: strings.Repeat("-", slack), Limit: math.MaxInt32,
+				Append: appends[0]})
+		}
+	case ending != nil || !oneQueue:
+		c := &state.EndTransaction{}
+		if ending != nil {
+			c.ProducerID, c.Commit = ending.Producer, !ending.Aborted
+		}
+		for i, r := range rows {
+			c.Queues = append(c.Queues, state.EndedQueue{Begun: -1, Marker: appends[i]})
+			if r.ending != nil {
+				c.Queues[i].Begun = message.Offset(r.ending.First)
+			}
+		}
+		return fixed(c)
+	case hidden || len(rows) > 1:
+		c := &state.Schedule{}
+		for i, r := range rows {
+			appends[i].Queue = s.keys[r.queue] // the same for all, also if the queue is gone
+			c.Parts = append(c.Parts, state.ScheduledPart{Append: appends[i]})
+			if r.hidden != nil {
+				c.Parts[i].Due, c.Parts[i].Mark = r.hidden.Due, r.hidden.Mark
+			}
+		}
+		return fixed(c)
+	}
+	return fixed(&appends[0])
+}
+
+// replacement makes an append of the same size as a damaged one. A control batch is made again: without it, consumers
+// would not know where a transaction ends. Any other batch becomes a placeholder.
+func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Append {
+	a := state.Append{Queue: queue, Tag: r.Tag, HasTag: r.HasTag, Keyless: true}
+	if e := r.ending; e != nil {
+		if a.Batch = markerBatch(&TransactionEnd{ProducerID: e.Producer, Commit: !e.Aborted},
+			r.MaxTime); a.Bytes() == r.Size {
+			return a
+		}
+	}
+	if r.hidden == nil {
+		time = r.MaxTime
+	}
+	s.removed[message.Position(r.At())] = true
+	a.Lost, a.LogAppendTime, a.Batch = true, !r.Dated, message.Blank(r.Size-state.AppendHead, r.Count, time)
+	return a
+}
+
+// Sections lists the batches of an entry. The bytes of each command must be in one piece.
+func (s *salvager) Sections(e *raftlog.Entry) (sections []raftlog.Section) {
+	for b := range state.Batches(e) {
+		if b.Append == nil {
+			continue
+		}
+		batch := b.Append.Batch
+		_, err := state.ReadAppend(bytesOf(e, b))
+		length := uint32(len(batch) - message.CRCFrom)
+		sections = append(sections, raftlog.Section{
+			Place: raftlog.Place{Offset: b.Place.Offset + b.Place.Length - length, Length: length}, CRC: batch.CRC(),
+			Intact: err == nil && state.Damage(batch,
+				b.Count) == "", Header: message.BatchHeaderBytes - message.CRCFrom,
+		})
+	}
+	return sections
+}
+
+// bytesOf returns a copy of a batch's append command.
+func bytesOf(e *raftlog.Entry, b *state.Batch) []byte {
+	c := &e.Commands[b.Command]
+	return slices.Concat(c.Head, c.Body)[b.Place.Offset-c.Place.Offset:][:b.Place.Length]
+}
+
+// Blank replaces the damaged batches of an entry for which the index has no rows. Each placeholder keeps the producer
+// and sequence of its batch, because the entry may be applied again.
+func (s *salvager) Blank(e *raftlog.Entry) error {
+	for b := range state.Batches(e) {
+		if b.Append == nil || state.Damage(b.Append.Batch, b.Count) == "" {
+			continue
+		}
+		batch := b.Append.Batch
+		if int(batch.LastOffsetDelta())+1 != b.Count {
+			return errors.New("the number of records is corrupt")
+		}
+		r := row{Entry: b.Entry(e.Time), ending: b.Ends}
+		a := s.replacement(&r, b.Queue, e.Time)
+		if a.Lost {
+			a.Batch.TakeProducer(batch)
+		}
+		c, with := &e.Commands[b.Command], append(a.Head(), a.Batch...)
+		at := int(b.Place.Offset - c.Place.Offset)
+		n := copy(c.Head[min(at, len(c.Head)):], with)
+		copy(c.Body[max(at-len(c.Head), 0):], with[n:])
+	}
+	return nil
+}
