@@ -63,6 +63,7 @@ type backup struct {
 	nodes     []string         // addresses, in the order in which they are tried
 	nodeIDs   map[string]int32 // by address, where known
 	earlier   []*earlier
+	mending   bool                   // every node has been tried once; see mend
 	finished  map[string]finishedLog // by backupLog.Log
 	failures  map[string]*backupFailure
 	fallbacks []*backupFailure

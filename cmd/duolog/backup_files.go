@@ -103,6 +103,16 @@ func (c *logCopier) takeFile(ctx context.Context, f *backupFile, text []byte) er
 	c.offer.suspect(ctx, c.offered, f.Name)
 	failure := c.failure(f.Name, damage)
 	failure.Corrupt = true
+	if c.mending && raftlog.IsSegment(f.Name) {
+		err := c.mend(ctx, f)
+		if err == nil {
+			c.failed(failure)
+			c.progress.warn("%s: %s is completed with entries from another replica", c.offered.Log, f.Name)
+		}
+		if err == nil || errors.Is(err, vfs.ErrNoSpace) {
+			return err
+		}
+	}
 	return errors.Join(failure, c.fs.Remove(name))
 }
 
@@ -196,7 +206,8 @@ func (c *logCopier) download(ctx context.Context, f *backupFile, old string) err
 }
 
 // read returns the next part of a file that ends at byte end, within the rate limit.
-func (b *backup) read(ctx context.Context, o *backupOffer, l *broker.BackupLog, file string, at, end int64) ([]byte, error) {
+func (b *backup) read(ctx context.Context, o *backupOffer, l *broker.BackupLog, file string, at, end int64) ([]byte,
+	error) {
 	bytes := min(b.progress.chunk(), end-at)
 	if err := b.progress.throttle(ctx, bytes); err != nil {
 		return nil, err
@@ -223,7 +234,8 @@ func (c *logCopier) relative(err error) string {
 
 // cleanName says that a name stays below where it is put.
 func cleanName(name string) bool {
-	return name != "" && path.Clean(name) == name && !path.IsAbs(name) && name != ".." && !strings.HasPrefix(name, "../")
+	return name != "" && path.Clean(name) == name && !path.IsAbs(name) && name != ".." &&
+		!strings.HasPrefix(name, "../")
 }
 
 // syncTree makes the names in a directory durable, and those below it.

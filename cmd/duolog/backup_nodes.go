@@ -68,7 +68,7 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 	b.findNodes(ctx, first)
 	_ = first.Close() // it only read
 	var deadline time.Time
-	for {
+	for ; ; b.mending = true {
 		finished, offers := len(b.finished), 0
 		for _, address := range b.nodes {
 			o, err := b.requestOffer(ctx, address)
@@ -96,7 +96,7 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 		if len(b.nodes) == 1 && b.allCorrupt() {
 			return nil, b.giveUp("the only replica is corrupt; see duolog log repair --help")
 		}
-		if len(b.finished) == finished && !time.Now().Before(deadline) {
+		if b.mending && len(b.finished) == finished && !time.Now().Before(deadline) {
 			return nil, b.giveUp("no replica gave an intact copy")
 		}
 		if err := pause(ctx, min(retryPause, b.patience)); err != nil {
@@ -261,7 +261,8 @@ func copyRequest(l *broker.BackupLog) *remoting.Command {
 }
 
 func (o *backupOffer) read(ctx context.Context, l *broker.BackupLog, file string, at, bytes int64) ([]byte, error) {
-	return o.request(ctx, clientTimeout, copyRequest(l).Field("file", file).IntField("offset", at).IntField("bytes", bytes))
+	return o.request(ctx, clientTimeout,
+		copyRequest(l).Field("file", file).IntField("offset", at).IntField("bytes", bytes))
 }
 
 // suspect has the replica verify a file on its own disk, and repair it if it is corrupt.

@@ -17,7 +17,8 @@ type byteRate int64
 func (r *byteRate) String() string { return strconv.FormatInt(int64(*r), 10) }
 func (r *byteRate) Type() string   { return "bytes" }
 
-// Set accepts a number with an optional unit: K, M and G are binary, as are KiB, MiB and GiB; KB, MB and GB are decimal.
+// Set accepts a number with an optional unit: K, M and G are binary, as are KiB, MiB and GiB; KB, MB and GB are
+// decimal.
 func (r *byteRate) Set(value string) error {
 	value = strings.TrimSuffix(strings.ToLower(value), "/s")
 	number := strings.TrimRight(value, "kmgib")

@@ -31,12 +31,14 @@ func numbered(i int) string { return fmt.Sprintf("record-%05d|", i) }
 // produceNumbered writes records from..to to the topic orders, 10 KB each and one per batch.
 func produceNumbered(t *testing.T, address string, from, to int) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"),
+	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation(),
+		kgo.DefaultProduceTopic("orders"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must.OK(t, err)
 	defer client.Close()
 	for i := from; i < to; i++ {
-		must.OK(t, client.ProduceSync(t.Context(), kgo.StringRecord(numbered(i)+strings.Repeat("x", 10_000))).FirstErr())
+		must.OK(t, client.ProduceSync(t.Context(),
+			kgo.StringRecord(numbered(i)+strings.Repeat("x", 10_000))).FirstErr())
 	}
 }
 
@@ -53,7 +55,8 @@ func backUp(t *testing.T, dir, bootstrap string, flags ...string) (made madeBack
 	}
 	must.OK(t, json.Unmarshal([]byte(stdout), &made))
 	restored := filepath.Join(t.TempDir(), "data")
-	for _, args := range [][]string{{"log", "verify", "--data-dir", made.Directory}, {"restore", dir, "--data-dir", restored}} {
+	for _, args := range [][]string{{"log", "verify", "--data-dir", made.Directory},
+		{"restore", dir, "--data-dir", restored}} {
 		if code, stdout, stderr := command(t, args...); code != 0 {
 			t.Fatalf("%s: code %d: %s%s", args, code, stdout, stderr)
 		}
@@ -183,7 +186,8 @@ func TestBackupVerifies(t *testing.T) {
 			a, b, bootstrap := replicas(t)
 			name := a.corrupt(t, pattern)
 			made, stderr := backUp(t, t.TempDir(), bootstrap)
-			if len(made.Fallbacks) != 1 || !made.Fallbacks[0].Corrupt || !strings.Contains(stderr, "warning: node 1: ") {
+			if len(made.Fallbacks) != 1 || !made.Fallbacks[0].Corrupt ||
+				!strings.Contains(stderr, "warning: node 1: ") {
 				t.Errorf("fallbacks %v, stderr %q", made.Fallbacks, stderr)
 			}
 			a.mu.Lock()
@@ -213,6 +217,17 @@ func TestBackupVerifies(t *testing.T) {
 		a.corrupt(t, firstSegment)
 		b.corrupt(t, "metadata/1/ckpt/*.run")
 		backUp(t, t.TempDir(), bootstrap, "--retry-for", "0")
+	})
+	t.Run("one segment is corrupt in different places", func(t *testing.T) {
+		a, b, bootstrap := replicas(t)
+		name := a.corrupt(t, firstSegment)
+		clear(a.files[name][100_000:130_000]) // several frames with their headers
+		clear(b.files[name][700_000:704_096])
+		made, _ := backUp(t, t.TempDir(), bootstrap, "--retry-for", "0")
+		mended, err := os.ReadFile(filepath.Join(made.Directory, name))
+		if must.OK(t, err); !bytes.Contains(mended, []byte(numbered(10))) {
+			t.Error("the mended segment lacks a record")
+		}
 	})
 	t.Run("all replicas are corrupt", func(t *testing.T) {
 		a, b, bootstrap := replicas(t)
@@ -280,7 +295,8 @@ func corruptEarlier(t *testing.T, dir, name string) []byte {
 	before := fmt.Append(nil, crc32c.Sum(data))
 	data[len(data)/2] ^= 1
 	must.OK(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
-	must.OK(t, os.WriteFile(filepath.Join(dir, "backup.json"), bytes.Replace(facts, before, fmt.Append(nil, crc32c.Sum(data)), 1), 0o600))
+	must.OK(t, os.WriteFile(filepath.Join(dir, "backup.json"),
+		bytes.Replace(facts, before, fmt.Append(nil, crc32c.Sum(data)), 1), 0o600))
 	return data
 }
 
