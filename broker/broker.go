@@ -140,7 +140,10 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.serveHTTP()
 	b.noteHTTP()
-	b.disk = newDiskWatch(b.opts, b.now, b.metrics)
+	// A start that waits for disk space must end when it is cancelled.
+	waits, stopWaits := context.WithCancel(b.ctx)
+	defer context.AfterFunc(ctx, stopWaits)()
+	b.disk = newDiskWatch(waits, b.opts, b.now, b.metrics)
 	b.run(b.disk.watch)
 
 	if _, any := b.certificateEnds(); any {
@@ -190,6 +193,8 @@ func (b *Broker) open(ctx context.Context) error {
 	if b.peers != nil {
 		b.peers.mesh.Handle(serviceShard, b.shards.answerForward)
 	}
+	b.run(func(ctx context.Context) { b.disk.relieve(ctx, b.shards.relieve) }) // catching up may need space
+	b.metrics.Rows(b.shards.showUsage)
 	if err := b.shards.start(ctx, meta.Image()); err != nil {
 		return err
 	}
@@ -208,8 +213,6 @@ func (b *Broker) open(ctx context.Context) error {
 			b.run(b.peers.compare)
 		}
 	}
-	clean := b.shards.clean
-	b.disk.clean.Store(&clean)
 
 	if b.serves() {
 		b.health.say("opening the fronts")
@@ -263,6 +266,7 @@ func (b *Broker) quorum() kraft.Config {
 	}
 	c.Options.Log.Now, c.Options.ShardsPerNode = b.opts.Now, b.opts.ShardsPerNode
 	c.Options.Log.Integrity = b.integrity
+	c.Options.Log.Space, c.Options.Log.UseReserve = b.disk.monitor, true
 	if b.peers != nil {
 		d := b.listener(Controller)
 		host, port := b.opts.told(d.Listener, d.port())

@@ -4,127 +4,181 @@ import (
 	"context"
 	"log/slog"
 	"strconv"
+	"sync/atomic"
 	"time"
 
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/metrics"
-	"github.com/duolog/duolog/internal/ticks"
-	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/rocketcompat"
 	"github.com/duolog/duolog/rocketcore"
 )
 
 const (
+	// diskInterval is the time between two periodic measurements. They detect what other programs write; the node's
+	// own allocations are measured as they happen.
 	diskInterval = time.Second
-	// diskWarning is how many percent below the watermark the log begins to warn, and retention to run at once, where nobody says otherwise.
+	// starvedInterval is how often a leader reclaims space for the sake of a follower whose disk is full.
+	starvedInterval = 15 * time.Second
+	// diskWarning is the default distance, in percent, of the low watermark from the high one.
 	diskWarning = 5
-	// cleaningInterval is the time between two such rounds of retention.
-	cleaningInterval = 10 * time.Second
 )
 
-// diskWatch looks at how full the data directory's disk is, and says no to writes above the watermark. Nothing is deleted
-// that retention would keep.
+// diskWatch monitors the data directory's disk: it rejects writes when the disk is full, and has the shards reclaim
+// space when it is nearly full. Nothing is deleted that retention would keep.
 type diskWatch struct {
-	fs       vfs.FS
-	dir      string
-	now      func() *Options // where the watermarks are
-	log      *slog.Logger
-	used     metrics.Gauge
-	free     metrics.Gauge
-	refusing metrics.Gauge
+	monitor *diskspace.Monitor
+	dir     string
+	log     *slog.Logger
 
-	space        current[rocketcompat.DiskSpace]   // nil: it can't be told
-	error        current[rocketcore.DiskFullError] // nil: write
-	warns, blind bool                              // owned by watch, like what follows
-	cleaned      time.Time
+	pressure    notify.Signal // the disk is nearly full or worse
+	reclaimable atomic.Int64  // bytes that retention has dropped and that are still on the disk; -1: unknown
 
-	// clean drops what need not be kept and returns how much of that the disk has yet to get back. It is set when the shards are
-	// open.
-	clean       current[func(ctx context.Context) int64]
-	reclaimable int64 // owned by watch; -1: not known
+	logged diskspace.Level // owned by watch, like blind
+	blind  bool
 }
 
-func newDiskWatch(o Options, now func() *Options, m *metrics.Registry) *diskWatch {
-	d := &diskWatch{
-		reclaimable: -1, fs: o.FS, dir: o.DataDir, now: now, log: o.Logger,
-		used:     m.Gauge("duolog_disk_used_ratio", "How full the data directory's disk is, from 0 to 1."),
-		refusing: m.Gauge("duolog_disk_refusing", "1 while writes are refused because the disk is full."),
-		free:     m.Gauge("duolog_disk_free_bytes", "Bytes that are free on the data directory's disk."),
+// newDiskWatch measures the disk for the first time. Writes stop waiting for space when ctx is done.
+func newDiskWatch(ctx context.Context, o Options, now func() *Options, m *metrics.Registry) *diskWatch {
+	d := &diskWatch{dir: o.DataDir, log: o.Logger, pressure: notify.NewSignal()}
+	d.reclaimable.Store(-1)
+	d.monitor = diskspace.New(ctx, o.FS, o.DataDir, func() diskspace.Limits {
+		o := now()
+		return diskspace.Limits{LowPercent: o.cleaning(), HighPercent: o.DiskWatermark, Reserve: o.DiskReserve}
+	})
+	show := func(name, help string, read func(*diskspace.State) int64) {
+		m.GaugeFunc(name, help, func() float64 {
+			if s := d.monitor.State(); s.Total > 0 {
+				return float64(read(s))
+			}
+			return 0
+		})
 	}
+	show("duolog_disk_size_bytes", "Size of the data directory's disk.", func(s *diskspace.State) int64 { return s.Total })
+	show("duolog_disk_free_bytes", "Bytes that are free on the data directory's disk.",
+		func(s *diskspace.State) int64 { return s.Free })
+	show("duolog_disk_reserve_bytes", "Free bytes that ordinary writes may not use (log.disk.reserve.bytes).",
+		func(s *diskspace.State) int64 { return s.Reserve })
+	show("duolog_disk_reserve_used_bytes", "Bytes of the reserve that are in use.",
+		func(s *diskspace.State) int64 { return max(s.Reserve-s.Free, 0) })
+	show("duolog_disk_writable_bytes", "Bytes that can be written before ordinary writes are rejected.",
+		func(s *diskspace.State) int64 { return s.Writable })
+	show("duolog_disk_stalled_writes", "Log writes and checkpoints that are waiting for free disk space.",
+		func(*diskspace.State) int64 { return int64(d.monitor.Waiting()) })
+	show("duolog_disk_refusing", "1 while writes are refused because the disk is full.", func(s *diskspace.State) int64 {
+		if s.Level >= diskspace.Full {
+			return 1
+		}
+		return 0
+	})
+	m.GaugeFunc("duolog_disk_used_ratio", "How full the data directory's disk is, from 0 to 1.", func() float64 {
+		space := d.room()
+		return space.Used()
+	})
 	d.look()
 	return d
 }
 
-// room is what the disk has, as far as it can be told.
+// room is the disk's size and free space; both are 0 if they are unknown.
 func (d *diskWatch) room() rocketcompat.DiskSpace {
-	if s := d.space.Load(); s != nil {
-		return *s
+	if s := d.monitor.State(); s.Total > 0 {
+		return rocketcompat.DiskSpace{Free: s.Free, Total: s.Total}
 	}
 	return rocketcompat.DiskSpace{}
 }
 
-// full is what the engine asks before every append; nil says that there is room.
+// full returns a *rocketcore.DiskFullError while ordinary writes are rejected. It is called for every append.
 func (d *diskWatch) full() error {
-	if e := d.error.Load(); e != nil {
-		return e
+	s := d.monitor.State()
+	if s.Level < diskspace.Full {
+		return nil
 	}
-	return nil
+	e := &rocketcore.DiskFullError{UsedPercent: s.UsedPercent, LimitPercent: s.HighPercent, Reclaimable: d.reclaimable.Load()}
+	if s.UsedPercent < s.HighPercent {
+		e.Free, e.Reserve = s.Free, s.Reserve
+	}
+	return e
 }
 
-// watch looks again and again until ctx ends.
+// watch measures the disk until ctx ends.
 func (d *diskWatch) watch(ctx context.Context) {
-	for range ticks.Every(ctx, diskInterval) {
+	ticker := time.NewTicker(diskInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-d.monitor.LevelRose():
+		}
 		d.look()
-		d.relieve(ctx)
 	}
 }
 
-// relieve runs retention without waiting for its time, while the disk is nearly full or worse.
-func (d *diskWatch) relieve(ctx context.Context) {
-	clean := d.clean.Load()
-	if !d.warns || clean == nil || time.Since(d.cleaned) < cleaningInterval {
-		return
-	}
-	d.reclaimable = (*clean)(ctx)
-	d.cleaned = time.Now()
-	d.look()
-}
-
+// look measures the disk and logs changes of its level.
 func (d *diskWatch) look() {
-	free, total, err := d.fs.Space(d.dir)
-	if err != nil || total == 0 {
-		if !d.blind {
-			d.log.Warn("how full the disk is can't be told", "dir", d.dir, "err", err)
-		}
-		d.blind = true
+	err := d.monitor.Measure()
+	if err != nil && !d.blind {
+		d.log.Warn("disk usage is unknown", "dir", d.dir, "err", err)
+	}
+	d.blind = err != nil
+	s, before := d.monitor.State(), d.logged
+	if d.logged = s.Level; s.Level > diskspace.Normal {
+		d.pressure.Notify()
+	}
+	if s.Level == before {
 		return
 	}
-	d.blind = false
-	d.free.Set(float64(free))
-	space := &rocketcompat.DiskSpace{Free: int64(free), Total: int64(total)}
-	d.space.Store(space)
-	d.used.Set(space.Used())
-	percent := 100 - int(free*100/total)
-	before, watermark := d.error.Load(), d.now().DiskWatermark
+	log := d.log.With("dir", d.dir, "used_percent", s.UsedPercent, "limit_percent", s.HighPercent,
+		"free_bytes", s.Free, "reserve_bytes", s.Reserve)
 	switch {
-	case percent >= watermark:
-		d.warns = true
-		d.refusing.Set(1)
-		d.error.Store(&rocketcore.DiskFullError{UsedPercent: percent, LimitPercent: watermark, Reclaimable: d.reclaimable})
-		if before == nil {
-			d.log.Error("writes are refused: the disk is full", "dir", d.dir, "used_percent", percent, "limit_percent", watermark)
+	case s.Level == diskspace.Critical:
+		log.Error("writes are refused, including tombstones and offset commits: the disk reserve is nearly exhausted")
+	case s.Level == diskspace.Full && before < s.Level:
+		log.Error("writes are refused: the disk is full")
+	case s.Level < diskspace.Full && before >= diskspace.Full:
+		log.Info("writes are taken again")
+	case s.Level == diskspace.Low:
+		log.Warn("the disk is nearly full")
+	}
+}
+
+// relieve calls round while there is disk pressure, and every starvedInterval, until ctx ends. Round returns how many
+// dropped bytes are still on the disk, and whether another round would free more.
+func (d *diskWatch) relieve(ctx context.Context, round func(context.Context) (dropped int64, more bool)) {
+	ticker := time.NewTicker(starvedInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.pressure:
+		case <-ticker.C:
 		}
-		return
-	case before != nil:
-		d.refusing.Set(0)
-		d.error.Store(nil)
-		d.log.Info("writes are taken again", "dir", d.dir, "used_percent", percent)
+		dropped, more := round(ctx)
+		d.reclaimable.Store(dropped)
+		if more && d.monitor.State().Level > diskspace.Normal {
+			d.pressure.Notify()
+		}
 	}
-	warns := percent >= d.now().cleaning()
-	if warns && !d.warns {
-		d.log.Warn("the disk is nearly full", "dir", d.dir, "used_percent", percent, "limit_percent", watermark)
+}
+
+// relieve runs one round of reclaiming in the shards that need it; see diskWatch.relieve. Shards take turns, because they share
+// the reserve.
+func (s *shards) relieve(ctx context.Context) (dropped int64, more bool) {
+	for id, store := range *s.open.Load() {
+		if s.b.disk.monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
+			continue
+		}
+		again, err := store.Relieve(ctx)
+		if err != nil && ctx.Err() == nil && time.Since(s.reliefWarned) > time.Minute {
+			s.reliefWarned = time.Now()
+			s.b.log.Warn("disk space could not be reclaimed", "shard", id, "err", err)
+		}
+		dropped, more = dropped+store.Dropped(), more || again
 	}
-	d.warns = warns
+	return dropped, more
 }
 
 // cleaning is the percent of the disk from which retention runs at once.

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,22 +14,27 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/diskspace"
+	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
 )
 
 // spaceFS is a disk of which the test says how full it is.
 type spaceFS struct {
 	vfs.FS
 	mu   sync.Mutex // guards the rest
-	free uint64     // of 100 bytes
+	free uint64     // GiB, of 100
 	err  error
 }
 
 func (f *spaceFS) Space(string) (free, total uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.free, 100, f.err
+	return f.free << 30, 100 << 30, f.err
 }
 
 func (f *spaceFS) set(free uint64, err error) {
@@ -39,7 +46,7 @@ func (f *spaceFS) set(free uint64, err error) {
 func TestWritesStopAtTheWatermark(t *testing.T) {
 	var text bytes.Buffer
 	fs := &spaceFS{free: 50}
-	d := newDiskWatch(Options{FS: fs, DataDir: "d", Logger: slog.New(slog.NewTextHandler(&text, nil))}, func() *Options { return &Options{DiskWatermark: 95} }, nil)
+	d := newDiskWatch(t.Context(), Options{FS: fs, DataDir: "d", Logger: slog.New(slog.NewTextHandler(&text, nil))}, func() *Options { return &Options{DiskWatermark: 95} }, nil)
 	steps := []struct {
 		free    uint64
 		err     error
@@ -51,8 +58,10 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 		{free: 9},
 		{free: 5, refuses: true, says: "writes are refused"},
 		{free: 4, refuses: true},
-		{err: errors.New("no answer"), refuses: true, says: "can't be told"},
+		{err: errors.New("no answer"), refuses: true, says: "usage is unknown"},
 		{err: errors.New("no answer"), refuses: true},
+		{free: 0, refuses: true, says: "including tombstones"},
+		{free: 4, refuses: true},
 		{free: 6, says: "taken again"},
 		{free: 50},
 	}
@@ -79,16 +88,19 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 func TestANearlyFullDiskIsCleaned(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := &spaceFS{free: 50}
-		d := newDiskWatch(Options{FS: fs, DataDir: "d", Logger: slog.New(slog.DiscardHandler)}, func() *Options { return &Options{DiskWatermark: 95} }, nil)
+		d := newDiskWatch(t.Context(), Options{FS: fs, DataDir: "d", Logger: slog.New(slog.DiscardHandler)}, func() *Options { return &Options{DiskWatermark: 95} }, nil)
 		rounds := 0
-		clean := func(context.Context) int64 {
+		clean := func(context.Context) (int64, bool) {
+			if d.monitor.State().Level == diskspace.Normal {
+				return 0, false
+			}
 			rounds++
 			fs.set(4, nil)
-			return 14 << 30
+			return 14 << 30, false
 		}
-		d.clean.Store(&clean)
 		ctx, stop := context.WithCancel(t.Context())
 		go d.watch(ctx)
+		go d.relieve(ctx, clean)
 		time.Sleep(time.Minute)
 		if rounds > 0 {
 			t.Fatal("a disk with room was cleaned")
@@ -97,11 +109,53 @@ func TestANearlyFullDiskIsCleaned(t *testing.T) {
 		time.Sleep(31 * time.Second)
 		stop()
 		synctest.Wait()
-		if rounds < 3 || rounds > 4 {
+		if rounds < 30 || rounds > 35 {
 			t.Errorf("%d rounds in half a minute", rounds)
 		}
 		if text := d.full().Error(); !strings.HasSuffix(text, "; oldest data that retention may drop: 14 GiB") {
 			t.Error(text)
 		}
 	})
+}
+
+func TestReserveRejectsWritesBelowWatermark(t *testing.T) {
+	o := Options{FS: &spaceFS{free: 20}, DataDir: "d", Logger: slog.New(slog.DiscardHandler), DiskWatermark: 95, DiskReserve: 30 << 30}
+	err := newDiskWatch(t.Context(), o, func() *Options { return &o }, nil).full()
+	if !errors.Is(err, rocketcore.ErrDiskFull) ||
+		err.Error() != "writes stopped: data dir has 20 GiB free, 30 GiB are reserved (log.disk.reserve.bytes)" {
+		t.Error(err)
+	}
+}
+
+func TestDiskUsageByTopic(t *testing.T) {
+	b := open(t, testOptions(vfs.NewMemory()))
+	for i, topic := range []struct {
+		name    string
+		configs []controller.Config
+		delay   time.Duration
+	}{
+		{"orders", nil, 0},
+		{"archive", []controller.Config{{Name: "retention.ms", Value: new("-1")}}, 0},
+		{"reminders", nil, time.Hour},
+		{"prices", []controller.Config{{Name: "cleanup.policy", Value: new("compact")}}, 0},
+	} {
+		spec := controller.NewTopic{Name: topic.name, Queues: 1, Replicas: -1, ID: b.meta.NewID(), Configs: topic.configs}
+		created, err := controller.EnsureTopic(patience(t), node{b}, spec, image.ByRocketMQ)
+		must.OK(t, err)
+		store, _ := node{b}.Store(created.Queues[0].Shard)
+		record := message.Record{Key: []byte("k"), Value: make([]byte, (i+1)<<10)}
+		a := rocketcore.Append{Queue: queue(created, 0), Batch: message.Build([]message.Record{record}, message.BuildOptions{})}
+		if topic.delay > 0 {
+			a.Due = store.Now() + topic.delay.Milliseconds()
+		}
+		_, err = store.Append(a).Wait(patience(t))
+		must.OK(t, err)
+	}
+	var got []string
+	for _, u := range b.shards.usage(t.Context()) {
+		got = append(got, fmt.Sprint(u.topic, " ", u.kind, " ", u.bytes>>10))
+	}
+	if want := []string{"prices compacted 4", "reminders delayed 3", "archive unlimited 2", "orders retention 1"}; !slices.Equal(got, want) {
+		t.Errorf("usage is %q, want %q", got, want)
+	}
 }

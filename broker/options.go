@@ -158,6 +158,7 @@ type Options struct {
 	SlowRequest    time.Duration // requests that take longer are told of in the log. Default 1 s; negative: none
 	DiskWatermark  int           // percent of the disk at which writes are refused. Default 95
 	DiskCleaning   int           // percent at which retention runs at once. Default 5 below that
+	DiskReserve    int64         // free bytes that ordinary writes may not use. Default: diskspace.DefaultReserve
 	MaxConnections int           // per listener. Default 16384
 	// MaxConnectionsPerIP is how many of these one address may have, and MaxConnectionsOf those that have another limit, as
 	// "10.0.0.1:5,[::1]:9". Default: no limit.

@@ -30,7 +30,7 @@ var errForked = errors.New("the replica's log is not the leader's")
 
 // canRenew says whether the others may have what this error tells of.
 func (s *shards) canRenew(err error) bool {
-	return s.b.peers != nil && errors.Is(err, raftlog.ErrUnclean)
+	return s.b.peers != nil && (errors.Is(err, raftlog.ErrUnclean) || errors.Is(err, raftlog.ErrSnapshotTooLarge))
 }
 
 // forkInterval is the time between two looks at whether this node's replicas have the same log as their leaders.

@@ -416,8 +416,12 @@ var sections = []Section{
 		Doc: "Refuse writes when the data directory's disk is fuller than this.", Aliases: []Alias{{Name: "diskSpaceWarningLevelRatio"}},
 	}, {
 		Name: "log.disk.low.watermark", Unit: "%", Least: 1, Most: 100, field: cleaningField{},
-		Doc:     "When that disk is fuller than this, delete expired records at once, and warn. By default five below log.disk.high.watermark.",
+		Doc:     "When that disk is fuller than this, run retention and compaction at once, and warn. By default five below log.disk.high.watermark.",
 		Aliases: []Alias{{Name: "diskMaxUsedSpaceRatio"}},
+	}, {
+		Name: "log.disk.reserve.bytes", Unit: "bytes", Most: 1 << 50, field: number[int64](func(o *Options) *int64 { return &o.DiskReserve }),
+		Doc: "Reject writes when less than this is free on that disk. The reserve is for compaction, tombstones, offset commits and metadata. " +
+			"0 selects 5 % of the disk, at most 2 GiB and at least 16 MiB or an eighth of the disk, whichever is less.",
 	}, {
 		Name: "auto.leader.rebalance.enable", field: denial(func(o *Options) *bool { return &o.KeepLeaders }),
 		Doc: "Give leadership back to a shard's preferred leader after its return.",

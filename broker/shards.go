@@ -65,6 +65,8 @@ type shards struct {
 	// repairing are the shards that are closed for a repair.
 	repairing map[image.ShardID]bool
 
+	reliefWarned time.Time // of the last warning about reclaiming; by the goroutine that relieves the disk
+
 	renewed atomic.Int64 // replicas that have begun anew
 }
 
@@ -229,6 +231,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		Opening: s.opening, InjectedFaults: s.b.opts.InjectedFaults,
 	}
 	config.Options.Log.Integrity = s.b.integrity
+	config.Options.Log.Space = s.b.disk.monitor
 	if s.b.peers != nil {
 		config.Transport = s.b.peers.Transport(config.UID, func(id raftlog.ReplicaID) image.NodeID { return s.home(shard.ID, id) })
 		config.Forward = s.forward(shard.ID)
@@ -395,17 +398,6 @@ func (o Options) topicDefaults() image.Settings {
 	s.Compression, s.Levels = o.Compression, o.CompressionLevels
 	s.LogAppendTime, s.TimestampBeforeMaxMs, s.TimestampAfterMaxMs = o.LogAppendTime, o.TimestampBeforeMs, o.TimestampAfterMs
 	return s
-}
-
-// clean runs retention in all shards and returns what it dropped that still takes room, because it lies beside what is kept.
-func (s *shards) clean(ctx context.Context) (dropped int64) {
-	for id, store := range *s.open.Load() {
-		if err := store.Retain(ctx); err != nil && ctx.Err() == nil {
-			s.b.log.Warn("retention failed while the disk is nearly full", "shard", id, "err", err)
-		}
-		dropped += store.Dropped()
-	}
-	return dropped
 }
 
 func (s *shards) close() error {

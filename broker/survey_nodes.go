@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/kraft/image"
 )
 
@@ -38,10 +39,10 @@ func (a *API) Nodes(ctx context.Context, c Caller) ([]NodeFigures, error) {
 }
 
 func (a *API) nodeFigures() NodeFigures {
-	b, o := a.b, a.b.now()
+	b, disk := a.b, a.b.disk.monitor.Refresh()
 	n := NodeFigures{ID: b.NodeID(), Version: b.opts.Version, DiskFull: b.disk.full() != nil}
 	n.DataDir, n.DiskFree, n.DiskTotal = node{b}.DataDir()
-	n.DiskNearlyFull = n.DiskTotal > 0 && 100-int(n.DiskFree*100/n.DiskTotal) >= o.cleaning()
+	n.DiskNearlyFull = disk.Level > diskspace.Normal
 	for _, l := range a.clientListeners() {
 		n.Clients += l.wire.Connections()
 	}
@@ -49,9 +50,8 @@ func (a *API) nodeFigures() NodeFigures {
 		n.Delayed, n.HalfMessages = n.Delayed+store.Pending(), n.HalfMessages+int64(store.PreparedCount())
 	}
 	var growth float64
-	if n.Rates, growth = a.history.rates(); growth > 0 {
-		usable := n.DiskFree - n.DiskTotal/100*int64(100-o.DiskWatermark)
-		n.DiskDaysLeft = float64(max(usable, 0)) / growth / (24 * time.Hour).Seconds()
+	if n.Rates, growth = a.history.rates(); growth > 0 && disk.Total > 0 {
+		n.DiskDaysLeft = float64(disk.Writable) / growth / (24 * time.Hour).Seconds()
 	}
 	return n
 }

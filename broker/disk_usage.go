@@ -1,0 +1,83 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/duolog/duolog/internal/diskspace"
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/kraft/image"
+)
+
+// Kinds of data, by what removes them. They are the values of the label "kind" of duolog_disk_topic_bytes.
+const (
+	UsageCompacted = "compacted" // newer records of the same keys, and tombstones
+	UsageRetention = "retention" // retention.ms or retention.bytes
+	UsageUnlimited = "unlimited" // nothing
+	UsageDelayed   = "delayed"   // delivery or recall
+)
+
+// DiskAdvicePercent is how far below log.disk.high.watermark a node begins to report what fills its disk.
+const DiskAdvicePercent = 10
+
+// largestTopics bounds the rows of duolog_disk_topic_bytes.
+const largestTopics = 10
+
+var (
+	diskData  = gauge("duolog_disk_data_bytes", "Bytes of the shards' data on this node. Reported while the disk is nearly full.")
+	diskTopic = gauge("duolog_disk_topic_bytes",
+		"Bytes that the ten largest topics need on this node, by what removes them. Reported while the disk is nearly full.",
+		"topic", "kind")
+)
+
+type topicUsage struct {
+	topic, kind string
+	bytes       int64
+}
+
+// showUsage reports what fills the disk. Unlike the other metrics of topics, it includes the replicas that follow.
+func (s *shards) showUsage(show metrics.Show) {
+	disk := s.b.disk.monitor.State()
+	if disk.Level == diskspace.Normal && disk.UsedPercent < disk.HighPercent-DiskAdvicePercent {
+		return
+	}
+	var data int64
+	for _, store := range *s.open.Load() {
+		data += store.DiskBytes()
+	}
+	show(diskData, float64(data))
+	usage := s.usage(s.b.ctx)
+	for _, u := range usage[:min(len(usage), largestTopics, max(s.b.now().MetricsTopics, 0))] {
+		show(diskTopic, float64(u.bytes), u.topic, u.kind)
+	}
+}
+
+// usage lists the topics that have data on this node, largest first.
+func (s *shards) usage(ctx context.Context) (all []topicUsage) {
+	type sizes struct{ kept, delayed int64 }
+	topics := map[image.UUID]sizes{}
+	for _, store := range *s.open.Load() {
+		for _, u := range store.Usage(ctx) {
+			sum := topics[image.UUID(u.Queue.Topic)]
+			topics[image.UUID(u.Queue.Topic)] = sizes{sum.kept + u.Kept, sum.delayed + u.Delayed}
+		}
+	}
+	img, defaults := s.b.meta.Image(), s.b.now().topicDefaults()
+	for id, sum := range topics {
+		topic, ok := img.TopicByID(id)
+		if !ok {
+			continue
+		}
+		kind := UsageUnlimited
+		if p := retentionPolicy(topic.Settings(defaults)); p.Compact != nil {
+			kind = UsageCompacted
+		} else if p.MaxAge > 0 || p.MaxBytes > 0 || p.KeepNothing {
+			kind = UsageRetention
+		}
+		all = append(all, topicUsage{topic.Name, kind, sum.kept}, topicUsage{topic.Name, UsageDelayed, sum.delayed})
+	}
+	all = slices.DeleteFunc(all, func(u topicUsage) bool { return u.bytes == 0 })
+	slices.SortFunc(all, func(a, b topicUsage) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.topic, b.topic)) })
+	return all
+}
