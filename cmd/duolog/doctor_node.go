@@ -282,26 +282,6 @@ func (v *visit) lookAtClock(sent, received time.Time, date string) {
 	v.note(well, "clock", "", "it agrees with this machine's within %v", bearable)
 }
 
-func (v *visit) lookAtDisk(values map[string]float64) {
-	used, known := values["duolog_disk_used_ratio"]
-	if !known {
-		return
-	}
-	const near = 10
-	dir, percent := v.settings["data.dir"], int(math.Ceil(used*100))
-	limit, _ := strconv.Atoi(v.settings["log.disk.high.watermark"])
-	says := fmt.Sprintf("%s is on a disk that is %d %% full, %s free", dir, percent, mebibytes(values["duolog_disk_free_bytes"]))
-	mend := "free space, keep less (duolog config set log.retention.ms=…), or raise log.disk.high.watermark"
-	switch {
-	case percent >= limit:
-		v.note(wrong, "disk", mend, "%s; writes are refused from %d %% on", says, limit)
-	case percent >= limit-near:
-		v.note(dubious, "disk", mend, "%s; writes are refused from %d %% on", says, limit)
-	default:
-		v.note(well, "disk", "", "%s", says)
-	}
-}
-
 func (v *visit) lookAtFiles(values map[string]float64) {
 	limit, known := values["process_max_fds"]
 	if !known {

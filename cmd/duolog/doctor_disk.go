@@ -1,0 +1,108 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/duolog/duolog/broker"
+)
+
+// topicRow matches the name and labels of a row that says how much of the disk a topic needs.
+var topicRow = regexp.MustCompile(`^duolog_disk_topic_bytes\{kind="(\w+)",topic="(.+)"\}$`)
+
+// diskUser is a topic's data of one kind.
+type diskUser struct {
+	topic, kind string
+	bytes       float64
+}
+
+// diskKinds has, for each kind of data, its description and the advice for a topic that is named by %[1]s.
+var diskKinds = map[string]struct{ label, advice string }{
+	broker.UsageCompacted: {"compacted", "%[1]s is compacted, so retention.ms alone does not apply: delete keys with tombstones, " +
+		"lower its min.compaction.lag.ms if set, or expire old keys with cleanup.policy=compact,delete"},
+	broker.UsageRetention: {"limited by retention", "shorten the retention of %[1]s: duolog topic alter %[1]s --config retention.ms=…"},
+	broker.UsageUnlimited: {"kept for ever", "give %[1]s a retention limit (duolog topic alter %[1]s --config retention.ms=…) " +
+		"or delete its records (duolog topic purge %[1]s)"},
+	broker.UsageDelayed: {"delayed messages", "retention does not apply to the delayed messages of %[1]s until they are due: " +
+		"list them (duolog delay list %[1]s), then recall or flush them"},
+}
+
+func (v *visit) lookAtDisk(values map[string]float64) {
+	used, known := values["duolog_disk_used_ratio"]
+	if !known {
+		return
+	}
+	percent, free, reserve := int(math.Ceil(used*100)), values["duolog_disk_free_bytes"], values["duolog_disk_reserve_bytes"]
+	limit, _ := strconv.Atoi(v.settings["log.disk.high.watermark"])
+	says := fmt.Sprintf("%s is on a disk that is %d %% full, %s free", v.settings["data.dir"], percent, mebibytes(free))
+	verdict := dubious
+	switch {
+	case values["duolog_disk_stalled_writes"] > 0:
+		verdict, says = wrong, says+"; logs are waiting for free space"
+	case percent >= limit:
+		verdict, says = wrong, says+fmt.Sprintf("; writes are rejected from %d %% on", limit)
+	case free < reserve:
+		verdict, says = wrong, says+fmt.Sprintf("; writes are rejected because %s are reserved", mebibytes(reserve))
+	case percent >= limit-broker.DiskAdvicePercent:
+		says += fmt.Sprintf("; writes will be rejected from %d %% on", limit)
+	case free < reserve*3/2:
+		says += fmt.Sprintf("; writes will be rejected below %s", mebibytes(reserve))
+	default:
+		v.note(well, "disk", "", "%s", says)
+		return
+	}
+	users := diskUsers(values)
+	if len(users) > 0 {
+		var names []string
+		for _, u := range users {
+			names = append(names, fmt.Sprintf("%s (%s, %s)", u.topic, mebibytes(u.bytes), diskKinds[u.kind].label))
+		}
+		says += "; largest topics: " + strings.Join(names, ", ")
+	}
+	v.note(verdict, "disk", diskAdvice(values, users), "%s", says)
+}
+
+// diskUsers returns up to three of the largest topics, without those that are small beside the first.
+func diskUsers(values map[string]float64) (users []diskUser) {
+	for row, bytes := range values {
+		if m := topicRow.FindStringSubmatch(row); m != nil && diskKinds[m[1]].label != "" {
+			users = append(users, diskUser{m[2], m[1], bytes})
+		}
+	}
+	slices.SortFunc(users, func(a, b diskUser) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.topic, b.topic)) })
+	for i, u := range users {
+		if i == 3 || u.bytes < users[0].bytes/10 {
+			return users[:i]
+		}
+	}
+	return users
+}
+
+// diskAdvice says how to free space, with one remedy for each kind of data.
+func diskAdvice(values map[string]float64, users []diskUser) string {
+	var advice []string
+	data, known := values["duolog_disk_data_bytes"]
+	if others := values["duolog_disk_size_bytes"] - values["duolog_disk_free_bytes"] - data; known && others > data {
+		advice = append(advice, fmt.Sprintf("remove other files from the disk: they take %s, the node's topics %s",
+			mebibytes(others), mebibytes(data)))
+		if others > 10*data {
+			users = nil
+		}
+	}
+	advised := map[string]bool{}
+	for _, u := range users {
+		if !advised[u.kind] {
+			advised[u.kind] = true
+			advice = append(advice, fmt.Sprintf(diskKinds[u.kind].advice, u.topic))
+		}
+	}
+	if len(advice) == 0 {
+		advice = append(advice, "free space on the disk")
+	}
+	return strings.Join(advice, "; ") + "; or enlarge the disk"
+}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestDoctorDiskAdvice(t *testing.T) {
+	const full = "duolog_disk_used_ratio 0.96\nduolog_disk_size_bytes 1e+10\nduolog_disk_free_bytes 4e+08\nduolog_disk_data_bytes 9e+09\n"
+	row := func(kind, topic, bytes string) string {
+		return `duolog_disk_topic_bytes{kind="` + kind + `",topic="` + topic + `"} ` + bytes + "\n"
+	}
+	tests := []struct {
+		name, metrics string
+		verdict       verdict
+		want, not     string
+	}{
+		{"space", "duolog_disk_used_ratio 0.5\nduolog_disk_free_bytes 1e+09\n", well, "50 % full", "enlarge"},
+		{"near the watermark", "duolog_disk_used_ratio 0.88\nduolog_disk_free_bytes 1e+09\n", dubious, "from 95 % on", "topics"},
+		{"reserve", "duolog_disk_used_ratio 0.6\nduolog_disk_free_bytes 1e+06\nduolog_disk_reserve_bytes 2097152\n", wrong,
+			"2 MiB are reserved", "95 %"},
+		{"stalled", "duolog_disk_used_ratio 1\nduolog_disk_stalled_writes 2\n", wrong, "waiting for free space", "topics"},
+		{"compacted", full + row("compacted", "prices", "8e+09") + row("retention", "orders", "1e+06"), wrong,
+			"delete keys with tombstones", "orders"},
+		{"retention", full + row("retention", "orders", "8e+09"), wrong, "topic alter orders --config retention.ms", "tombstones"},
+		{"unlimited", full + row("unlimited", "archive", "8e+09"), wrong, "topic purge archive", "shorten"},
+		{"delayed", full + row("delayed", "jobs", "5e+09") + row("retention", "orders", "3e+09"), wrong,
+			"delay list jobs), then recall or flush them; shorten the retention of orders", "purge"},
+		{"other files", full + "duolog_disk_data_bytes 1e+08\n" + row("retention", "orders", "1e+08"), wrong,
+			"remove other files", "shorten"},
+	}
+	for _, test := range tests {
+		v := &visit{doctor: &doctor{}, settings: map[string]string{"log.disk.high.watermark": "95"}}
+		v.lookAtDisk(gauges(strings.NewReader(test.metrics)))
+		f := v.findings[0]
+		if text := f.Says + " " + f.Mend; f.Verdict != test.verdict || !strings.Contains(text, test.want) || strings.Contains(text, test.not) {
+			t.Errorf("%s: %+v", test.name, f)
+		}
+	}
+}
