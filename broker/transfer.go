@@ -20,6 +20,7 @@ import (
 //   - A node whose disk is full refuses writes. Where a replica has room, that one leads until there is room here again.
 //   - Kafka's clients ask leaders alone. So a node without a listener for them leads none that a node with one could lead. RocketMQ's clients
 //     come by any node that has a listener for them, and it passes on what they ask.
+//   - A replica with a corrupt file hands over by itself (package raftlog), and gets no leadership until it is repaired.
 //   - A node that stops hands over what it leads.
 
 const (
@@ -103,7 +104,7 @@ func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketco
 		return false
 	}
 	p := store.Log().Progress()[raftlog.ReplicaID(r.ID)]
-	return p.Active && !p.Learner && p.Match+handBackLag >= store.Log().Status().Last && s.b.peers.hasRoom(ctx, r.Node)
+	return p.Active && !p.Learner && p.Match+handBackLag >= store.Log().Status().Last && s.b.peers.hasRoom(ctx, r.Node, store.Log().UID())
 }
 
 func (s *shards) anyMeetsKafka() bool {
@@ -121,16 +122,19 @@ func (s *shards) meetsKafka(id image.NodeID) bool {
 	return ok && slices.ContainsFunc(node.Listeners, func(l image.Listener) bool { return l.Protocol == string(Kafka) })
 }
 
-// hasRoom asks a node whether its disk has room.
-func (p *peers) hasRoom(ctx context.Context, node image.NodeID) bool {
+// hasRoom asks a node whether its disk has room and its replica of a log has no corrupt file.
+func (p *peers) hasRoom(ctx context.Context, node image.NodeID, log raftlog.UID) bool {
 	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
 	defer cancel()
-	_, err := p.mesh.Call(ctx, int32(node), serviceRoom, false, nil)
+	_, err := p.mesh.Call(ctx, int32(node), serviceRoom, false, log[:])
 	return err == nil
 }
 
-// answerRoom tells another node whether this one's disk has room.
-func (p *peers) answerRoom(context.Context, peer.Identity, []byte) ([]byte, error) {
+// answerRoom responds to hasRoom.
+func (p *peers) answerRoom(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
+	if err := p.soundReplica(log); err != nil {
+		return nil, err
+	}
 	return nil, p.b.disk.full()
 }
 
