@@ -29,7 +29,8 @@ func (s *shards) catchUp(ctx context.Context) error {
 				return // follow sees to it
 			}
 			if err != nil && ctx.Err() != nil {
-				s.b.log.Warn("a shard has no leader; this node starts without it", "shard", id)
+				// A large copy takes longer. If the shard has no leader, watchOutage reports that.
+				s.b.log.Info("starting before a replica has caught up", "shard", id)
 				return
 			}
 			mu.Lock()

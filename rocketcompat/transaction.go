@@ -3,6 +3,7 @@ package rocketcompat
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
@@ -72,7 +73,11 @@ func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 		}
 	}
 	if err != nil {
-		f.log.Warn("a producer's decision about a transactional message has no effect", "group", clip(e.Group),
+		level := slog.LevelWarn
+		if errors.Is(err, rocketcore.ErrNotLeader) || errors.Is(err, rocketcore.ErrUnknownOutcome) {
+			level = slog.LevelInfo // leadership has moved; the next leader checks the transaction with its producer
+		}
+		f.log.Log(ctx, level, "a producer's decision about a transactional message has no effect", "group", clip(e.Group),
 			"position", message.Position(e.Position), "decision", outcome, "asked", e.Asked, "reason", err)
 	}
 	return err

@@ -39,7 +39,8 @@ func (d *doctor) judgePlacement(r *placement.Report) {
 		}
 		switch {
 		case s.Moving:
-			d.note(dubious, what, "if this lasts, check that these nodes run and have free space", "it is moving to nodes %s", nodes)
+			d.note(dubious, what, "if this lasts, check that these nodes run and have free space",
+				"a replica is being added, replaced or removed; the target nodes are %s", nodes)
 		case s.RackViolation && s.Pinned:
 			d.note(dubious, what, unpin, "rack violation: it is pinned to nodes %s, which share a rack", nodes)
 		case s.RackViolation:
