@@ -143,7 +143,7 @@ var nodeConstants = byName(
 	constant("min.insync.replicas", controller.TypeInt, "1",
 		"An append is answered when a majority of a shard's replicas has it, whatever this says."),
 	constant("unclean.leader.election.enable", controller.TypeBoolean, "false", "A leader has all that was acknowledged, always."),
-	constant("default.replication.factor", controller.TypeInt, fromShards, "A topic gets as many replicas as the shards have."),
+	constant("default.replication.factor", controller.TypeInt, fromShards, "A topic gets as many replicas as the shards have; shard.replication.factor sets their number."),
 	constant("offsets.topic.replication.factor", controller.TypeShort, fromShards, "Offsets are replicated as their group's shard is."),
 	constant("transaction.state.log.replication.factor", controller.TypeShort, fromShards, "Transactions are not served."),
 	constant("transaction.state.log.min.isr", controller.TypeInt, "1", "Transactions are not served."),

@@ -54,7 +54,7 @@ func (n *Node) answer(ctx context.Context, body []byte) ([]byte, error) {
 	case askLevel:
 		return n.ownLevel(), nil
 	case askUsage:
-		return json.Marshal(n.cfg.Usage())
+		return json.Marshal(n.ownUsage())
 	default:
 		return nil, fmt.Errorf("request %d is unknown to this version", body[0])
 	}

@@ -22,7 +22,7 @@ func (n *Node) Placement(ctx context.Context, unpinned bool) (*placement.Report,
 	usage := n.usage(ctx, img)
 	c := usage.sized(n.cluster(img))
 	r := &placement.Report{
-		Balancer: n.cfg.Policy().Balance, Paused: unstable(img, c),
+		Balancer: usage.balancer(), Paused: unstable(img, c),
 		Nodes: []placement.NodeReport{}, Shards: shardReports(img, c), Moves: []placement.MoveReport{},
 	}
 	r.ReplicaSkew, r.LeaderSkew = placement.Skew(c)

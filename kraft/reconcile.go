@@ -15,7 +15,7 @@ import (
 // The quorum's leader compares the image with the plan of package placement, again and again, and proposes what is
 // missing. All state is in the image, so a new leader continues wherever the last one stopped.
 
-// Policy are the settings of replica placement. Those of the quorum's leader apply.
+// Policy are the settings of replica placement. Those of the quorum's leader apply; see also Usage.NoBalancer.
 type Policy struct {
 	// ReplicationFactor is the number of replicas of a shard once there are as many nodes: 3 or 5.
 	ReplicationFactor int
@@ -160,7 +160,7 @@ func (n *Node) balance(ctx context.Context, b *balancer) error {
 		return nil
 	}
 	b.since = time.Now()
-	return n.balanceOnce(ctx, img)
+	return n.balanceOnce(ctx, img, false)
 }
 
 // Rebalance starts the next optional move at once, even if the balancer is disabled. It does nothing while the cluster
@@ -176,16 +176,17 @@ func (n *Node) Rebalance(ctx context.Context) error {
 	if unstable(img, n.cluster(img)) != "" {
 		return nil
 	}
-	return n.balanceOnce(ctx, img)
+	return n.balanceOnce(ctx, img, true)
 }
 
-func (n *Node) balanceOnce(ctx context.Context, img *image.Image) error {
+func (n *Node) balanceOnce(ctx context.Context, img *image.Image, requested bool) error {
 	c := n.cluster(img)
 	if _, ok := firstMove(c); !ok {
 		return nil // sizes only choose among moves, so a balanced cluster needs no requests for them
 	}
-	m, ok := firstMove(n.usage(ctx, img).sized(c))
-	if !ok || m.Reason.Required() {
+	usage := n.usage(ctx, img)
+	m, ok := firstMove(usage.sized(c))
+	if !ok || m.Reason.Required() || !requested && !usage.balancer() {
 		return nil
 	}
 	if err := n.move(ctx, img, m); !errors.Is(err, controller.ErrStalePlan) {

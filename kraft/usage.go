@@ -17,6 +17,9 @@ type Usage struct {
 	Free int64 `json:"free"`
 	// Shards are the bytes of this node's replicas.
 	Shards map[image.ShardID]int64 `json:"shards"`
+	// NoBalancer is set if this node's settings disable the balancer. One such node stops it for the whole cluster, so
+	// that the setting does not depend on which node leads the quorum.
+	NoBalancer bool `json:"noBalancer"`
 	// Routes says for how much longer clients may use a route to a node that this node has given them.
 	Routes map[image.NodeID]time.Duration `json:"routes"`
 }
@@ -27,10 +30,16 @@ const usageTimeout = time.Second
 // usages are those of the nodes that responded.
 type usages map[image.NodeID]Usage
 
+func (n *Node) ownUsage() Usage {
+	u := n.cfg.Usage()
+	u.NoBalancer = !n.cfg.Policy().Balance
+	return u
+}
+
 func (n *Node) usage(ctx context.Context, img *image.Image) usages {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	all := usages{n.cfg.NodeID: n.cfg.Usage()}
+	all := usages{n.cfg.NodeID: n.ownUsage()}
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	for node := range img.Nodes() {
@@ -69,6 +78,16 @@ func (all usages) sized(c placement.Cluster) placement.Cluster {
 		}
 	}
 	return c
+}
+
+// balancer reports whether the balancer is enabled on all nodes that responded.
+func (all usages) balancer() bool {
+	for _, u := range all {
+		if u.NoBalancer {
+			return false
+		}
+	}
+	return true
 }
 
 // routesTo is for how much longer any client may use a route to a node.

@@ -24,7 +24,7 @@ func (d *doctor) lookAtPlacement(ctx context.Context, c *admin.Client) {
 
 func (d *doctor) judgePlacement(r *placement.Report) {
 	before := d.count(dubious)
-	mend := "run duolog node rebalance, or set balancer.enable=true"
+	mend := "run duolog node rebalance, or set balancer.enable=true on all nodes"
 	if r.Balancer && r.Paused != "" {
 		mend = "the balancer continues when the cluster is stable: " + r.Paused
 	} else if r.Balancer {

@@ -26,6 +26,7 @@ import (
 type rackedCluster struct {
 	*cluster
 	args   []string
+	env    []string
 	voters string
 }
 
@@ -50,7 +51,7 @@ func (c *rackedCluster) add(ctx context.Context, ids ...int32) {
 		log, err := os.Create(filepath.Join(c.t.ArtifactDir(), fmt.Sprintf("node-%d.log", id)))
 		must.OK(c.t, err)
 		m := &member{id: id, log: log, options: node.Options{
-			DataDir: c.t.TempDir(), Log: log, Listeners: listeners + ",CONTROLLER://" + controller[0],
+			DataDir: c.t.TempDir(), Log: log, Env: c.env, Listeners: listeners + ",CONTROLLER://" + controller[0],
 			Args: append([]string{
 				"--node-id", fmt.Sprint(id), "--controller-quorum-voters", c.voters, "--broker-rack", rackOf(id),
 				"--log-segment-bytes=16777216", "--group-initial-rebalance-delay-ms=0", "--rocketmq-transaction-timeout-ms=500",
@@ -176,9 +177,12 @@ func TestRebalanceCommand(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	c := newRackedCluster(t, "--balancer-enable=false", "--balancer-interval-ms=1", "--default-replication-factor=5")
-	c.add(ctx, 1, 2, 3, 4)
+	c := newRackedCluster(t, "--balancer-interval-ms=1")
+	c.env = []string{"KAFKA_DEFAULT_REPLICATION_FACTOR=5"}
+	c.add(ctx, 1, 2)
 	first := c.members[0]
+	c.duolog(c.members[1], "config", "set", "balancer.enable=false") // not on the quorum's leader
+	c.add(ctx, 3, 4)
 	doctor := func(want string) {
 		t.Helper()
 		eventually(ctx, t, "doctor says "+want, func() bool {
@@ -214,6 +218,7 @@ func TestRebalanceCommand(t *testing.T) {
 	}
 
 	c.add(ctx, 5)
+	c.rebalance()
 	c.awaitBalance(ctx, 5, 1, 2, 3, 4, 5)
 	doctor("5 shards, balanced and without rack violations")
 }
