@@ -390,6 +390,7 @@ func (b *Broker) close() error {
 	}
 	b.stop()
 	b.running.Wait()
+	b.checkpointForSalvage()
 	if b.shards != nil {
 		errs = append(errs, b.shards.close())
 	}

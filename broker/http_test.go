@@ -57,14 +57,15 @@ func halfApplied() raftlog.Recovery { return raftlog.Recovery{Applied: 450, Entr
 
 // TestRecoveryIsTold: a log that has to be checked and applied says how much there is, and that it is done.
 func TestRecoveryIsTold(t *testing.T) {
-	fs := vfs.NewMemory()
+	fs := vfs.NewFault(1)
 	b := open(t, testOptions(fs))
 	topic := ensure(t, b, "orders", 1)
 	for range 20 {
 		must.OK(t, put(t, b, topic, 0))
 	}
+	killed := fs.Copy(vfs.Loss{}) // a clean stop would leave nothing to apply
 	must.OK(t, b.Close())
-	b = open(t, testOptions(fs))
+	b = open(t, testOptions(killed))
 	told := b.shards.opening.Recovery()
 	if told.Checked == 0 || told.Checked != told.Bytes || told.Entries < 20 || told.Applied != told.Entries {
 		t.Errorf("an opened log tells %+v", told)
