@@ -38,8 +38,11 @@ func (f *Front) showOffsetsTopic(ctx context.Context) {
 	} else {
 		err = f.createOffsetsTopic(ctx, max(lacking, 1))
 	}
-	if err != nil && !errors.Is(err, controller.ErrTopicExists) {
-		f.log.Warn("the topic that shows groups was not made complete", "topic", offsetsTopic, "err", err)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded): // an election can take longer than the request may wait
+		f.log.Info("creation of the offsets topic is still pending", "topic", offsetsTopic, "err", err)
+	case err != nil && !errors.Is(err, controller.ErrTopicExists):
+		f.log.Warn("failed to create or extend the offsets topic", "topic", offsetsTopic, "err", err)
 	}
 }
 

@@ -70,6 +70,9 @@ func (h *host) proposeChange(kind raftpb.ConfChangeType, id uint64, done chan<- 
 		Changes: []*raftpb.ConfChangeSingle{{Type: kind.Enum(), NodeId: &id}}, Context: append(h.changeMark(h.serial), more...),
 	}
 	if err := h.rn.ProposeConfChange(change); err != nil {
+		if h.transfer { // raft drops proposals until the next leader is elected
+			err = fmt.Errorf("%w: leadership is being transferred", ErrNotLeader)
+		}
 		return fmt.Errorf("%w: %w", ErrMembership, err)
 	}
 	h.changes[h.serial] = done

@@ -20,11 +20,14 @@ func (r raftLogger) Errorf(f string, v ...any) { r.l.Error(fmt.Sprintf(f, v...))
 // Warningf logs a leader's step-down as information. It precedes ordinary elections and the end of a cluster shutdown, and
 // the node reports a lasting outage once for all of its logs.
 func (r raftLogger) Warningf(f string, v ...any) {
-	if strings.Contains(f, "stepped down to follower") {
+	switch {
+	case strings.Contains(f, "stepped down to follower"):
 		r.l.Info("leader stepped down: no response from a majority of replicas")
-		return
+	case strings.Contains(f, "is unpromotable"): // a learner was told to campaign, because the leader's process ended
+		r.Debugf(f, v...)
+	default:
+		r.l.Warn(fmt.Sprintf(f, v...))
 	}
-	r.l.Warn(fmt.Sprintf(f, v...))
 }
 
 // Fatal and Panic end this replica: the host turns the panic into its failure.
