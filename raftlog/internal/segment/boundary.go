@@ -9,7 +9,18 @@ func (l *Log) OpenSequence() uint64 {
 
 // End says where the frame of entry i ends: a copy of the segments up to there is the log up to i. Whatever lies before
 // it in the same segment and was superseded stays superseded, since the frame of i was written later.
+//
+// If i is the entry before the first one kept, the copy ends with the header of the segment that follows it.
 func (l *Log) End(i uint64) (sequence uint64, end int64, err error) {
+	l.mu.RLock()
+	oldest, isBase := l.tail.seg, i == l.base.index
+	if len(l.live) > 0 {
+		oldest = l.live[0]
+	}
+	l.mu.RUnlock()
+	if isBase {
+		return oldest.head.sequence, headerBytes, nil
+	}
 	p, err := l.Locate(i)
 	if err != nil {
 		return 0, 0, err
