@@ -80,13 +80,29 @@ type Broker struct {
 	closeErr error
 }
 
-// Open starts a node. It returns when clients are served, or with one sentence that says why they are not.
+// Open starts a node. It returns when clients are served, or with one sentence that says why they are not. If the disk
+// is too full to start on, it waits for space until ctx ends.
 func Open(ctx context.Context, o Options) (*Broker, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
 	sayNotes(o.Logger, o.Notes, nil)
+	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
+		b, err := openOnce(ctx, o)
+		if !errors.Is(err, vfs.ErrNoSpace) || ctx.Err() != nil {
+			return b, err
+		}
+		o.Logger.Error("the node cannot start until there is free disk space", "retry_in", pause, "err", err)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+func openOnce(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: newHealth(), failed: make(chan struct{})}
 	b.opts.room = b.opts.messageRoom()
 	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
