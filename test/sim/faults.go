@@ -25,6 +25,7 @@ var allFaults = []fault{
 	{"stop", 1, (*World).stopOne},
 	{"fail", 1, (*World).failOperation},
 	{"full", 1, (*World).fillDisk},
+	{"pressure", 1, (*World).pressDisks},
 	{"isolate", 2, (*World).isolate},
 	{"one way", 2, (*World).cutOneWay},
 	{"split", 2, (*World).split},
@@ -107,11 +108,11 @@ func (w *World) failOperation(rng *rand.Rand) {
 	})
 }
 
-// fillDisk leaves a little room on a disk for a while.
+// fillDisk leaves a little free space on a disk for a while, as another program would. The node must not exit.
 func (w *World) fillDisk(rng *rand.Rand) {
 	n := w.victim(rng)
 	room, length := rng.Int64N(1<<20), time.Duration(rng.Int64N(int64(5*time.Second)))
-	n.harm(vfs.ErrNoSpace, func(disk *vfs.Fault) {
+	n.harm(nil, func(disk *vfs.Fault) {
 		free, total, err := disk.Space(".")
 		if err != nil {
 			return
@@ -120,7 +121,7 @@ func (w *World) fillDisk(rng *rand.Rand) {
 		disk.SetCapacity(int64(total-free) + room)
 		w.spawn(func() {
 			w.sleep(length)
-			disk.SetCapacity(1 << 40)
+			disk.SetCapacity(n.diskBytes())
 		})
 	})
 }

@@ -31,6 +31,8 @@ type node struct {
 	slow atomic.Int64 // how long a sync takes, ns
 	skew atomic.Int64 // what its clock is ahead of the true time, ns
 
+	capacity atomic.Int64 // of its disk; see diskBytes
+
 	retired atomic.Bool // it has left the cluster for good
 
 	mu     sync.Mutex // guards all below
@@ -85,6 +87,9 @@ func (n *node) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &life{number: n.lives, disk: n.disk, net: n.w.net.attach(n.host), cancel: cancel, over: make(chan struct{})}
 	l.disk.BeforeOp(n.hook)
+	if bytes := n.capacity.Load(); bytes > 0 {
+		l.disk.SetCapacity(bytes)
+	}
 	n.life = l
 	n.w.event("%v starts", n)
 	n.w.spawn(func() { n.live(ctx, l) })
@@ -168,6 +173,7 @@ func (n *node) options(l *life) broker.Options {
 		InjectedFaults: n.w.profile.breaks, NoTraceTopic: true, Transactions: broker.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
 	}
 	o.Scrub = broker.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
+	o.DiskReserve = diskReserve
 	if n.w.profile.noSync {
 		o.FS = hasty{l.disk}
 	}
@@ -251,5 +257,5 @@ func (n *node) calm() {
 	defer n.mu.Unlock()
 	n.disk.ClearRules()
 	n.disk.CrashAt(vfs.Before(-2)) // never
-	n.disk.SetCapacity(1 << 40)
+	n.disk.SetCapacity(n.diskBytes())
 }

@@ -29,6 +29,7 @@ type World struct {
 	told    bytes.Buffer // the history
 	start   time.Time
 	faults  int
+	bulk    *bulkWriter // set once the disks have been made small
 	rotten  rotten
 	gone    bool // a machine has gone with all that it had, or is to go
 
@@ -82,6 +83,7 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 			r.History = w.judge()
 			w.awaitRepair()
 			w.converges()
+			w.outgrowDisks()
 		}
 	}
 	w.end()
