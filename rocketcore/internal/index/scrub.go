@@ -6,13 +6,16 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// verifyBlocks checks the checksum of every block of a file.
-func verifyBlocks(fs vfs.FS, cfg *Config, n Name) error {
+// verifyBlocks checks the checksum of every block of a file, and that it covers the segment of, unless that is nil.
+func verifyBlocks(fs vfs.FS, cfg *Config, n Name, of *Segment) error {
 	f, err := openFile(fs, cfg.Dir, cfg.UID, n, newBlockCache(blockBytes))
 	if err != nil {
 		return err
 	}
 	defer f.close()
+	if of != nil && (f.head.first != of.First || f.head.last != of.Last) {
+		return f.damaged("it covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, of.First, of.Last)
+	}
 	for i := range f.head.blocks() {
 		if _, err := f.read(i); err != nil {
 			return err
@@ -29,7 +32,7 @@ func (s *Set) Scrub(fs vfs.FS) error {
 		if !s.inUse(n) {
 			continue
 		}
-		err := verifyBlocks(fs, &s.cfg, n)
+		err := verifyBlocks(fs, &s.cfg, n, nil)
 		if IsDamaged(err) {
 			if !s.inUse(n) {
 				continue
@@ -54,7 +57,8 @@ func (s *Set) inUse(n Name) bool {
 	return st != nil && st.sidecar
 }
 
-// Verify reads a segment's file of keys through fs.
-func (k *KeyFiles) Verify(fs vfs.FS, sequence uint64) error {
-	return verifyBlocks(fs, &k.cfg, KeysName(sequence))
+// Verify reads a segment's file of keys through fs. After a copy from another replica it may be that of an earlier
+// segment with the same number.
+func (k *KeyFiles) Verify(fs vfs.FS, s Segment) error {
+	return verifyBlocks(fs, &k.cfg, KeysName(s.Sequence), &s)
 }

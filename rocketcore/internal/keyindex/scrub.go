@@ -2,8 +2,6 @@ package keyindex
 
 import (
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/rocketcore/internal/index"
@@ -11,13 +9,13 @@ import (
 
 // Scrub reads every file of keys through fs, and has those that are corrupt gathered again.
 func (x *Index) Scrub(fs vfs.FS) error {
-	x.mu.Lock()
-	sequences := slices.Sorted(maps.Keys(x.filed))
-	x.mu.Unlock()
 	var failed []error
-	for _, sequence := range sequences {
-		if err := x.files.Verify(fs, sequence); index.IsDamaged(err) {
-			x.lost(sequence, err)
+	for _, g := range x.cfg.Segments() {
+		if _, _, filed, _ := x.of(g.Sequence); !filed || !g.Closed {
+			continue
+		}
+		if err := x.files.Verify(fs, segmentOf(&g)); index.IsDamaged(err) {
+			x.lost(g.Sequence, err)
 		} else {
 			failed = append(failed, err)
 		}
