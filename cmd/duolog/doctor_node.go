@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -243,7 +244,9 @@ func (v *visit) lookAtProcess(ctx context.Context, address string) {
 	}
 	defer func() { _ = response.Body.Close() }() // only read
 	v.lookAtClock(sent, time.Now(), response.Header.Get("Date"))
-	values := gauges(response.Body)
+	var page bytes.Buffer
+	values := gauges(io.TeeReader(response.Body, &page))
+	v.lookAtIntegrity(values, page.String())
 	v.lookAtDisk(values)
 	v.lookAtFiles(values)
 	v.lookAtMemory(values)
