@@ -174,6 +174,9 @@ func (n *node) options(l *life) broker.Options {
 	}
 	o.Scrub = broker.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
 	o.DiskReserve = diskReserve
+	if n.w.profile.smallSegments {
+		o.SegmentBytes, o.RetentionInterval = 64<<10, time.Second
+	}
 	if n.w.profile.noSync {
 		o.FS = hasty{l.disk}
 	}

@@ -40,6 +40,9 @@ type Profile struct {
 	weights     faults.Weights // of faults
 	copied      bool           // the cluster begins on copies of its disks, see World.restore
 
+	// smallSegments makes logs roll and drop segments, so that there are sidecars and packs.
+	smallSegments bool
+
 	// Deliberate breakages. A simulation with one of them must fail.
 	breaks      rocketcore.InjectedFaults
 	groupFaults group.InjectedFaults
@@ -77,6 +80,7 @@ func NewProfile(seed uint64) *Profile {
 	p.transactors, p.rivals = faults.Pick(rng, 0, 1, 2), faults.Pick(rng, 0, 2)
 	p.consumers, p.processors = faults.Pick(rng, 0, 2, 3), faults.Pick(rng, 0, 0, 2)
 	p.poppers, p.sharers = faults.Pick(rng, 0, 0, 2), faults.Pick(rng, 0, 0, 2)
+	p.smallSegments = rng.IntN(3) == 0
 	return p
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/internal/faults"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
@@ -24,6 +25,7 @@ type rotten struct {
 	entries map[frameID]bool // entries of which one copy was hit
 	// beyondPatch says that a file was hit that only a whole copy of another replica can replace.
 	beyondPatch bool
+	copying     []rottenLog // the replicas in which that happened
 }
 
 type rottenLog struct {
@@ -37,28 +39,26 @@ type frameID struct {
 }
 
 // rot flips a bit in one replica of a log, or in two at different places. Flips add up over a simulation, within what
-// a cluster promises to survive: no entry is hit twice, and files other than segments are hit on two nodes at most, and
-// not when a disk is replaced.
+// a cluster promises to survive: no entry is hit twice, and every log keeps a source for a whole copy (see mayNeedCopy).
 func (w *World) rot(rng *rand.Rand) {
 	nodes := w.nodes()
 	rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	anyKind := !w.gone && !w.rotten.beyondPatch && w.whole()
 	dir := ""
 	for _, n := range nodes[:1+rng.IntN(2)] {
 		n.mu.Lock()
-		dir = w.flip(rng, n, dir, anyKind)
+		dir = w.flip(rng, n, dir)
 		n.mu.Unlock()
 	}
 }
 
 // flip hits a file of the log in dir, or of any log, and returns that log. It picks the kind of file first, so that
 // rare kinds get their share. It needs n.mu.
-func (w *World) flip(rng *rand.Rand, n *node, dir string, anyKind bool) string {
+func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 	durable := n.disk.Copy(vfs.DropUnsynced)
 	kinds := map[string][]string{}
 	for _, file := range filesUnder(durable, "data") {
 		kind := kindOf(file)
-		if kind != "" && (dir == "" || logOf(file) == dir) && (anyKind || !needsCopy(kind)) {
+		if kind != "" && (dir == "" || logOf(file) == dir) && (!needsCopy(kind) || w.mayNeedCopy(n, logOf(file))) {
 			kinds[kind] = append(kinds[kind], file)
 		}
 	}
@@ -66,8 +66,8 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string, anyKind bool) string {
 		return dir
 	}
 	kind := slices.Sorted(maps.Keys(kinds))[rng.IntN(len(kinds))]
-	if rng.IntN(3) == 0 && kinds["segment"] != nil { // most bytes lie in segments
-		kind = "segment"
+	if often := faults.Pick(rng, "segment", "compacted file", "pack", ""); kinds[often] != nil { // they hold the records
+		kind = often
 	}
 	file := kinds[kind][rng.IntN(len(kinds[kind]))]
 	off, ok := w.position(rng, durable, file)
@@ -75,11 +75,26 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string, anyKind bool) string {
 		return dir
 	}
 	w.event("%v: a bit rots at byte %d of %s %s", n, off, kind, file)
-	w.rotten.beyondPatch = w.rotten.beyondPatch || needsCopy(kind)
-	if hit := (rottenLog{n, logOf(file)}); !slices.Contains(w.rotten.logs, hit) {
+	hit := rottenLog{n, logOf(file)}
+	if !slices.Contains(w.rotten.logs, hit) {
 		w.rotten.logs = append(w.rotten.logs, hit)
 	}
-	return logOf(file)
+	if needsCopy(kind) && !slices.Contains(w.rotten.copying, hit) {
+		w.rotten.copying, w.rotten.beyondPatch = append(w.rotten.copying, hit), true
+	}
+	return hit.dir
+}
+
+// mayNeedCopy reports whether a replica can be replaced by a copy of another one. That takes a sound replica which
+// still has its disk, and which can catch up: where the log drops segments, it could not from two corrupt ones.
+func (w *World) mayNeedCopy(n *node, dir string) bool {
+	others := 0
+	for _, hit := range w.rotten.copying {
+		if hit.dir == dir && hit.node != n {
+			others++
+		}
+	}
+	return !w.gone && (others == 0 || others == 1 && !w.profile.smallSegments)
 }
 
 // position picks a byte of a file. In a segment it avoids frames that no later frame declares durable: there recovery
