@@ -18,7 +18,7 @@ func (v *visit) lookAtIntegrity(values map[string]float64, metrics string) {
 	case corrupt > 0:
 		mend := "repair from another replica is automatic: start the nodes that are down, and see the node's log if it " +
 			"persists (docs/troubleshooting.md#corrupt-files)"
-		reasons, unreplicated := corruptFiles(metrics)
+		reasons, unreplicated := corruptionReasons(metrics)
 		if unreplicated {
 			mend = "no other replica exists: stop the node and run duolog log repair --data-dir " + v.settings["data.dir"] +
 				", or restore a backup"
@@ -37,8 +37,8 @@ func (v *visit) lookAtIntegrity(values map[string]float64, metrics string) {
 	}
 }
 
-// corruptFiles extracts the errors from the rows of duolog_corrupt_file_info.
-func corruptFiles(metrics string) (reasons []string, unreplicated bool) {
+// corruptionReasons extracts the errors from the rows of duolog_corrupt_file_info.
+func corruptionReasons(metrics string) (reasons []string, unreplicated bool) {
 	for line := range strings.Lines(metrics) {
 		if !strings.HasPrefix(line, "duolog_corrupt_file_info{") {
 			continue

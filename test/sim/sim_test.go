@@ -107,7 +107,7 @@ func TestSimNoticesMissingSync(t *testing.T) {
 	notices(t, func(p *Profile) {
 		p.noSync = true
 		p.only("power all")
-	}, append(lost, "log is corrupt")...)
+	}, append(lost, "though all faults are over")...) // a shard stays offline when all its replicas are corrupt
 }
 
 // lost is how a simulation tells that acknowledged records are gone: the audit misses them, or the shard misses what a producer refers to.
