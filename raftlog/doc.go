@@ -32,6 +32,12 @@
 //
 // The memory of an entry that was replaced by another one is left to the garbage collector.
 //
+// # Corruption
+//
+// Readers and Scrub report corrupt files (ReportCorruption), and the log repairs them from other replicas if its
+// transport is a RepairTransport. The owner reopens the log when ReplacementReady says so, and calls Repair when Open
+// or the log fails with an error for which IsCorrupt holds.
+//
 // # What it does not do
 //
 // It knows no messages, topics or clients, opens no sockets (Transport does) and never replays more than about

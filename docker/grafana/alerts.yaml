@@ -107,8 +107,23 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has read a batch that is damaged"
-          description: "duolog log verify on the stopped node says which file and where"
-          runbook: docs/troubleshooting.md#a-node-does-not-start
+          description: "the node's log names file and position; duolog doctor says whether it is repaired"
+          runbook: docs/troubleshooting.md#corrupt-files
+      - alert: DuologCorruptionDetected
+        expr: increase(duolog_corruptions_detected_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has detected a corrupt file"
+          description: "the node's log names file and position; check the health of the disk"
+          runbook: docs/troubleshooting.md#corrupt-files
+      - alert: DuologCorruptionNotRepaired
+        expr: duolog_corrupt_files > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has corrupt files that are not repaired"
+          description: "duolog doctor names them; the node's log says what the repair waits for"
+          runbook: docs/troubleshooting.md#corrupt-files
       - alert: DuologSubscriptionClash
         expr: increase(duolog_rocketmq_subscription_clashes_total[10m]) > 0
         labels: {severity: warning}

@@ -59,3 +59,29 @@ tests:
               summary: "nodes differ by 3 replicas or preferred leaders"
               description: "duolog doctor says why the balancer has not corrected it"
               runbook: docs/troubleshooting.md#the-cluster-is-unbalanced
+  - name: corruption that is repaired at once warns; corruption that persists is critical
+    interval: 1m
+    input_series:
+      - {series: 'duolog_corruptions_detected_total{instance="one:8080"}', values: '0x5 1x200'}
+      - {series: 'duolog_corrupt_files{instance="one:8080"}', values: '0x5 1 0x199'}
+      - {series: 'duolog_corrupt_files{instance="two:8080"}', values: '0x5 2x200'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: DuologCorruptionDetected, exp_alerts: []}
+      - eval_time: 10m
+        alertname: DuologCorruptionDetected
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "one:8080"}
+            exp_annotations:
+              summary: "one:8080 has detected a corrupt file"
+              description: "the node's log names file and position; check the health of the disk"
+              runbook: docs/troubleshooting.md#corrupt-files
+      - {eval_time: 2h, alertname: DuologCorruptionDetected, exp_alerts: []}
+      - {eval_time: 10m, alertname: DuologCorruptionNotRepaired, exp_alerts: []}
+      - eval_time: 30m
+        alertname: DuologCorruptionNotRepaired
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "two:8080"}
+            exp_annotations:
+              summary: "two:8080 has corrupt files that are not repaired"
+              description: "duolog doctor names them; the node's log says what the repair waits for"
+              runbook: docs/troubleshooting.md#corrupt-files

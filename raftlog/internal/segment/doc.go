@@ -34,6 +34,6 @@
 //
 // # What it does not do
 //
-// It does not know commands, machines, checkpoints or peers, does not decide what to keep, and never repairs a damaged
-// segment.
+// It does not know commands, machines, checkpoints or peers, and does not decide what to keep. It repairs a corrupt
+// frame only when the caller asks for it and supplies the payload (Patch).
 package segment
