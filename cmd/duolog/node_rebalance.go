@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
@@ -88,10 +90,11 @@ func printPlacement(w writer, r *placement.Report) error {
 	return errors.Join(err, moves.flush())
 }
 
-func nodeList[ID ~int32](nodes []ID) string {
-	ids := make([]int32, len(nodes))
+// nodeList keeps the order, because the first node is the preferred leader.
+func nodeList(nodes []image.NodeID) string {
+	ids := make([]string, len(nodes))
 	for i, id := range nodes {
-		ids[i] = int32(id)
+		ids[i] = fmt.Sprint(id)
 	}
-	return numbers(ids)
+	return strings.Join(ids, ",")
 }
