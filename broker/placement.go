@@ -6,7 +6,6 @@ import (
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
-	"github.com/duolog/duolog/rocketcompat"
 )
 
 // withPlacement gives the metadata quorum this node's settings and usage for the placement of replicas.
@@ -49,11 +48,9 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 // usage offers only the space below the low watermark, so that a move does not bring the disk near its limit.
 func (b *Broker) usage() kraft.Usage {
 	u := kraft.Usage{Free: placement.Unlimited, Shards: map[image.ShardID]int64{}}
-	if space := b.disk.room(); b.disk.full() != nil {
-		u.Free = 0
-	} else if space != (rocketcompat.DiskSpace{}) {
+	if s := b.disk.monitor.State(); s.Total > 0 {
 		// An empty shard fits as long as writes are accepted.
-		u.Free = max(space.Free-space.Total/100*int64(100-b.now().cleaning()), smallShard)
+		u.Free = min(max(s.Free-s.Total/100*int64(100-b.now().cleaning()), smallShard), s.Writable)
 	}
 	if f := b.serving.Load(); f != nil {
 		u.Routes = f.rocket.CachedRoutes()
