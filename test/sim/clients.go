@@ -73,6 +73,9 @@ func (c *clients) start() {
 	for range c.w.profile.retriers {
 		c.running.Go(newRetrier(c, 51).run)
 	}
+	if c.w.profile.smallSegments {
+		c.running.Go(c.writeScratch)
+	}
 	c.table.start()
 	c.ledger.start()
 	c.tasks.start()

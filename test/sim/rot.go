@@ -38,6 +38,20 @@ type frameID struct {
 	index uint64
 }
 
+// writeScratch mixes short-lived records with the other clients' first ones. When they have expired, the nodes move the
+// rest of those segments into packs, which can then rot.
+func (c *clients) writeScratch() {
+	const partitions, records = 3, 24
+	b := c.w.newBulkWriter("scratch", 97)
+	defer b.kafka.close()
+	if b.kafka.createTopic(partitions, [2]string{"retention.ms", "200"}, [2]string{"segment.ms", "200"}) != nil {
+		return
+	}
+	for i := int32(0); i < records && !c.over() && c.w.sleep(30*time.Millisecond); i++ {
+		_, _ = b.kafka.produce(i%partitions, b.batch("scratch")) // no check depends on them
+	}
+}
+
 // rot flips a bit in one replica of a log, or in two at different places. Flips add up over a simulation, within what
 // a cluster promises to survive: no entry is hit twice, and every log keeps a source for a whole copy (see mayNeedCopy).
 func (w *World) rot(rng *rand.Rand) {

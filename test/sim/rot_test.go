@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -20,6 +22,23 @@ func TestSimRepairsBitRot(t *testing.T) {
 			t.Error(story(r))
 		}
 	}
+}
+
+// TestSimRotsPacks fails if simulations stop producing packs, or bit rot stops hitting them.
+func TestSimRotsPacks(t *testing.T) {
+	for seed := uint64(1); seed <= 10; seed++ {
+		p := NewProfile(seed)
+		rotOnly(p)
+		p.smallSegments, p.duration = true, 10*time.Second
+		r := simulate(t, seed, p)
+		if len(r.Violations) > 0 {
+			t.Fatalf("seed %d: %s", seed, story(r))
+		}
+		if slices.ContainsFunc(r.Events, func(e string) bool { return strings.Contains(e, " of pack ") }) {
+			return
+		}
+	}
+	t.Error("no pack was hit")
 }
 
 func TestSimNoticesMissingRepair(t *testing.T) {
