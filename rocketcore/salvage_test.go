@@ -132,9 +132,9 @@ func writeMixed(t *testing.T, s *Store, rounds int, serial *int) {
 			Group: "g"}).Wait(ctx)
 		must.OK(t, err)
 		must.OK(t, s.Decide(ctx, half.Position, OutcomeCommit, message.Queue{}))
-		time.Sleep(600 * time.Millisecond)
+		<-time.After(600 * time.Millisecond) // virtual time: all callers run in a bubble
 	}
-	time.Sleep(2 * time.Second)
+	<-time.After(2 * time.Second) // virtual time: all callers run in a bubble
 }
 
 func newSalvageShard(t *testing.T, merge bool) *salvageShard {
@@ -261,7 +261,7 @@ func checkCopy(t *testing.T, s *Store, damage func(files) files) error {
 func usedBytes(data []byte) int { return len(bytes.TrimRight(data, "\x00")) }
 
 func TestCopyCheckerFindsDamage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		for pattern, merge := range map[string]bool{
 			"log/*": true, "packs/*": false, "merged/*": true, "files/*": true, "ckpt/*.run": true, "ckpt/*.ckpt": true,
 		} {
@@ -289,7 +289,7 @@ func TestSalvageSeededDamage(t *testing.T) {
 		"index/*.sidecar": true, "keys/*": true,
 	} {
 		t.Run(pattern, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				shard := newSalvageShard(t, merge)
 				names, seeds := shard.matching("shard/"+pattern), *salvageSeeds
 				if !strings.HasPrefix(pattern, "1/") || strings.HasSuffix(pattern, ".tab") {
@@ -354,7 +354,7 @@ func (all files) find(t *testing.T, text string) (string, int) {
 }
 
 func TestSalvageBehindCheckpoint(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		shard := newSalvageShard(t, true)
 		name, at := shard.crashed.find(t, "recent-1")
 		for what, c := range map[string]struct {
@@ -387,7 +387,7 @@ func TestSalvageBehindCheckpoint(t *testing.T) {
 
 // A node that was killed may have several segments behind its checkpoint. The closed ones have sidecars.
 func TestSalvageWithoutCheckpoint(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewMemory()
 		cfg := salvageConfig(fs, true)
 		cfg.Options.Log.CheckpointBytes = 1 << 30
@@ -427,7 +427,7 @@ func TestSalvageWithoutCheckpoint(t *testing.T) {
 }
 
 func TestSalvageWithoutIndex(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		shard, fs := newSalvageShard(t, true), vfs.NewMemory()
 		name := shard.matching("shard/1/log/*.log")[0]
 		shard.with(name, func(b []byte) { copy(b[bytes.Index(b, []byte("value-")):], "??") }).writeTo(t, fs)
@@ -439,7 +439,7 @@ func TestSalvageWithoutIndex(t *testing.T) {
 }
 
 func TestSalvageCheckpoints(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		packed := newSalvageShard(t, true)
 		manifests := packed.matching("shard/1/ckpt/*.ckpt")
 		for _, name := range manifests {
@@ -475,7 +475,7 @@ func TestSalvageCheckpoints(t *testing.T) {
 }
 
 func TestSalvageSurvivesCrashes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		shard := newSalvageShard(t, true)
 		damaged := shard.files
 		for _, pattern := range []string{"log/*.log", "files/*"} {
@@ -505,7 +505,7 @@ func TestSalvageSurvivesCrashes(t *testing.T) {
 }
 
 func TestReadEndsWithEmptyBatchAtTrailingGap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fs, q := vfs.NewMemory(), testQueue(1, 0)
 		s := openStore(t, testConfig(fs))
 		openQueues(t, s, q)

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/vfs"
@@ -310,7 +310,7 @@ func TestBackupRateLimit(t *testing.T) {
 			t.Errorf("%q is %d, %v; want %d", text, got, err, want)
 		}
 	}
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := backupProgress{limit: 1 << 20}
 		read := func(bytes int64) time.Duration {
 			began := time.Now()
