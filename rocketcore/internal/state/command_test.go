@@ -108,6 +108,7 @@ func samples() []Command {
 		endOf(true, false, q1), endOf(false, true, q1, q2),
 		acquireOf(), &Acquire{Queue: q2, Holder: 1}, moveLentOf(nil), moveLentOf([]byte("attributes")), &PlaceLeases{Group: "g", Queue: q1, How: Restart, To: 5},
 		&Settle{Group: "g", Queue: q1, Items: []Settlement{{5, 7, Accept, 0}, {6, 7, Extend, 1000}}},
+		&Skip{Records: 3},
 	}
 }
 
@@ -137,6 +138,9 @@ func TestCommandsReadWhatTheyWrite(t *testing.T) {
 		}
 		if slices.Contains([]uint8{KindAppend, KindPrepare, KindOnce, KindBeginTransaction, KindMoveLent}, c.Kind()) {
 			continue // ends with a batch, whose length is its own
+		}
+		if c.Kind() == KindSkip {
+			continue // doubles as padding of any length
 		}
 		for n := range b {
 			if _, err := decode(c.Kind(), Version, b[:n], nil); err == nil {
