@@ -19,7 +19,7 @@ groups:
         expr: duolog_disk_refusing == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes: its disk is fuller than log.disk.high.watermark"
+          summary: "{{ $labels.instance }} refuses writes: its disk is above log.disk.high.watermark, or only log.disk.reserve.bytes are free"
           description: "lower retention.ms of large topics, or give the disk more room; nothing unexpired is deleted by itself"
           runbook: docs/troubleshooting.md#the-disk-is-full
       - alert: DuologDiskNearlyFull
