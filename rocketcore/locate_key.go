@@ -266,6 +266,16 @@ func recordBytes(r *message.Record) int {
 	return n
 }
 
+// dropStaleKeys removes the files of keys of a log that a copy has replaced: its segments had the same numbers, but
+// may have held fewer batches. It must run before the index records the new log.
+func (s *Store) dropStaleKeys() error {
+	owner, err := s.machine.index.Owner()
+	if err != nil || owner == "" || owner == s.reader.Files().Path("") {
+		return err
+	}
+	return errors.Join(s.cfg.FS.RemoveAll(path.Join(s.cfg.Dir, "keys")), s.cfg.FS.SyncDir(s.cfg.Dir))
+}
+
 func (s *Store) openKeys() (err error) {
 	s.keys, err = keyindex.Open(keyindex.Config{
 		FS: s.cfg.FS, Dir: path.Join(s.cfg.Dir, "keys"), UID: s.cfg.UID,

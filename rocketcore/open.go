@@ -138,6 +138,9 @@ func (s *Store) open() error {
 	if err := s.attach(s.log); err != nil {
 		return err
 	}
+	if err := s.dropStaleKeys(); err != nil {
+		return err
+	}
 	if err := s.machine.reconcile(); err != nil {
 		return err
 	}

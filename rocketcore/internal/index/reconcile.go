@@ -48,19 +48,26 @@ func (s *Set) removeFiles() error {
 // BelongTo says of which log the index is, before Reconcile tells its segments. Files of another are removed: a snapshot replaced that one, and
 // the node stopped before Reset. Files that do not say whose they are were made before they did, and are believed.
 func (s *Set) BelongTo(log string) error {
-	const longest = 4 << 10
-	name := path.Join(s.cfg.Dir, logFile)
-	had, err := vfs.ReadFile(s.cfg.FS, name, longest)
-	if err == nil && string(had) == log {
-		return nil
-	}
-	if err == nil {
-		err = s.removeFiles()
-	}
-	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+	owner, err := s.Owner()
+	if err != nil || owner == log {
 		return err
 	}
-	return vfs.WriteFile(s.cfg.FS, name, []byte(log))
+	if owner != "" {
+		if err := s.removeFiles(); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+			return err
+		}
+	}
+	return vfs.WriteFile(s.cfg.FS, path.Join(s.cfg.Dir, logFile), []byte(log))
+}
+
+// Owner is the log that BelongTo has recorded last, "" if there is none.
+func (s *Set) Owner() (string, error) {
+	const longest = 4 << 10
+	owner, err := vfs.ReadFile(s.cfg.FS, path.Join(s.cfg.Dir, logFile), longest)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return "", nil
+	}
+	return string(owner), err
 }
 
 // Reconcile tells the segments that the log has, after Open or Reset. Covered is the last index that had been applied before

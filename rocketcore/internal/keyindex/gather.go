@@ -90,7 +90,7 @@ func (x *Index) gather(ctx context.Context, target uint64) (more bool, err error
 	defer x.gathering.Unlock()
 	applied := x.cfg.Applied()
 	if applied.Incarnation != x.incarnation {
-		if err := x.reset(); err != nil {
+		if err := x.reset(false); err != nil {
 			return false, err
 		}
 	}

@@ -104,7 +104,7 @@ func Open(cfg Config) (*Index, error) {
 		return nil, err
 	}
 	x.files = files
-	return x, x.reset()
+	return x, x.reset(true)
 }
 
 // Close closes the files. Follow has returned.
@@ -122,8 +122,8 @@ func (x *Index) closeTables() {
 }
 
 // reset begins with what the disk has. A file counts only if no entry of its segment was applied since the state was restored: after a
-// power loss a log may have gone on differently.
-func (x *Index) reset() error {
+// power loss a log may have gone on differently. After a snapshot none counts, because the segments are another replica's.
+func (x *Index) reset(keepFiles bool) error {
 	x.closeTables()
 	applied := x.cfg.Applied()
 	last := map[uint64]uint64{}
@@ -135,7 +135,7 @@ func (x *Index) reset() error {
 	}
 	filed, err := x.files.Keep(func(sequence uint64) bool {
 		at, ok := last[sequence]
-		return ok && at <= applied.Restored
+		return keepFiles && ok && at <= applied.Restored
 	})
 	if err != nil {
 		return err
