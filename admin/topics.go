@@ -129,6 +129,10 @@ func (c *Client) topic(ctx context.Context, name string) (kadm.TopicDetail, erro
 		return kadm.TopicDetail{}, err
 	}
 	if errors.Is(known.Topics[name].Err, kerr.UnknownTopicOrPartition) {
+		// Any node may have responded, and may lag behind the one at which the topic was just created.
+		if own, err := c.metadata(ctx, name); err == nil && len(own.Topics) == 1 && own.Topics[0].ErrorCode == 0 {
+			return kadm.TopicDetail{}, kerr.LeaderNotAvailable
+		}
 		return kadm.TopicDetail{}, errNoTopic
 	}
 	return known.Topics[name], refused(known.Topics[name].Err, "")
