@@ -32,6 +32,7 @@ type rackedCluster struct {
 
 func newRackedCluster(t *testing.T, args ...string) *rackedCluster {
 	c := &rackedCluster{cluster: &cluster{t: t}, args: args}
+	t.TempDir() // its removal is registered first, and so runs after the nodes have ended
 	t.Cleanup(c.end)
 	return c
 }
