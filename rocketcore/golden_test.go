@@ -23,6 +23,7 @@ func TestGolden(t *testing.T) {
 	golden(t, "", goldenSteps, kinds)
 	golden(t, "transactions-", transactionSteps, kinds)
 	golden(t, "leases-", leaseSteps, kinds)
+	golden(t, "repair-", repairSteps, kinds)
 	for kind := range uint8(128) {
 		if state.Name(kind) != "unknown" && !kinds[kind] {
 			t.Errorf("no golden command of kind %d, %s", kind, state.Name(kind))
@@ -332,4 +333,15 @@ func transactionSteps(*script) (steps []goldenStep) {
 	do(late) // under another leadership
 	do(&state.ExpireProducers{Before: start + 1000})
 	return steps
+}
+
+// repairSteps has what only an offline repair writes: a command that takes positions and changes nothing else.
+func repairSteps(*script) []goldenStep {
+	q := testQueue(1, 0)
+	batch := message.Build(make([]message.Record, 2), message.BuildOptions{})
+	return []goldenStep{{time: 1_700_000_000_000, commands: []raftlog.Command{
+		state.Propose(&state.OpenQueues{Queues: []message.Queue{q}}),
+		state.Propose(&state.Skip{Records: 3}),
+		state.Propose(&state.Append{Queue: q, Batch: batch}),
+	}}}
 }
