@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +36,8 @@ type diskWatch struct {
 	pressure    notify.Signal // the disk is nearly full or worse
 	reclaimable atomic.Int64  // bytes that retention has dropped and that are still on the disk; -1: unknown
 
-	logged diskspace.Level // owned by watch, like blind
+	mu     sync.Mutex // guards logged and blind
+	logged diskspace.Level
 	blind  bool
 }
 
@@ -118,6 +120,8 @@ func (d *diskWatch) watch(ctx context.Context) {
 
 // look measures the disk and logs changes of its level.
 func (d *diskWatch) look() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	err := d.monitor.Measure()
 	if err != nil && !d.blind {
 		d.log.Warn("disk usage is unknown", "dir", d.dir, "err", err)

@@ -55,7 +55,7 @@ func (b *Broker) usage() kraft.Usage {
 	if f := b.serving.Load(); f != nil {
 		u.Routes = f.rocket.CachedRoutes()
 		for id, store := range *b.shards.open.Load() {
-			u.Shards[id] = store.LogBytes()
+			u.Shards[id] = store.DiskBytes()
 		}
 	}
 	return u

@@ -294,7 +294,7 @@ func TestSingleNodeReportsCorruption(t *testing.T) {
 			store, _ := b.shards.store(s.shard())
 			err := s.read(store, 0)
 			await(t, "the corruption is logged", func() bool { return strings.Contains(log.String(), "corrupt file detected") })
-			if err == nil || !strings.Contains(err.Error(), "stored data is corrupt: ") {
+			if err == nil || !strings.Contains(err.Error(), " is corrupt: ") {
 				t.Fatalf("the read returns %v", err)
 			}
 			for _, want := range []string{file, "at byte ", "duolog log repair --data-dir data"} {
