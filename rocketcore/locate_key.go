@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/keyindex"
@@ -281,7 +282,8 @@ func (s *Store) openKeys() (err error) {
 		FS: s.cfg.FS, Dir: path.Join(s.cfg.Dir, "keys"), UID: s.cfg.UID,
 		CacheBytes: s.options.KeyCacheBytes, Files: s.options.KeyFiles, TableBytes: s.options.KeyTableBytes,
 		Feed: &s.machine.keys, Applied: s.machine.keysApplied, Segments: s.reader.Segments, Batches: s.eachBatch,
-		Metrics: s.cfg.Metrics, Logger: s.logger,
+		DiskFull: func() bool { return s.space().State().Level >= diskspace.Full },
+		Metrics:  s.cfg.Metrics, Logger: s.logger,
 	})
 	return err
 }

@@ -140,6 +140,12 @@ func (x *Index) part(ctx context.Context, g *raftlog.SegmentInfo, t *table, goal
 		t.until = goal
 		return nil
 	}
+	if x.cfg.DiskFull != nil && x.cfg.DiskFull() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.retryAt = time.Now().Add(firstRetry)
+		return nil
+	}
 	err := x.write(ctx, segmentOf(g), t)
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -27,7 +27,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Config says of which log to keep the keys. All fields but Metrics are needed.
+// Config says of which log to keep the keys. All fields but DiskFull and Metrics are needed.
 type Config struct {
 	FS  vfs.FS
 	Dir string // made if it is missing; nothing else may be in it
@@ -42,6 +42,9 @@ type Config struct {
 	Segments func() []raftlog.SegmentInfo
 	// Batches visits the batches that some entries of the log bring to their queues, in order.
 	Batches func(from, to uint64, visit func(*Batch) error) error
+	// DiskFull defers new files, so that they do not use up the space that checkpoints and compaction need. Searches
+	// use the tables in memory, or the log, meanwhile.
+	DiskFull func() bool
 
 	Metrics *metrics.Registry
 	Logger  *slog.Logger
