@@ -24,7 +24,8 @@ func everyRequest(f func(request kmsg.Request, version int16)) {
 	}
 }
 
-// grow gives every list of the request elements: outer at the top, inner in each element below, and one in each below those.
+// grow fills every array of the request: outer elements at the top level, inner at the second level, and one at each
+// deeper level.
 func grow(v reflect.Value, outer, inner int) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -55,7 +56,7 @@ func grow(v reflect.Value, outer, inner int) {
 	}
 }
 
-// TestDecodeFactor measures what decodeFactor promises: the lists that cost most per byte are those of empty elements.
+// TestDecodeFactor verifies decodeFactor with arrays of empty elements, which allocate the most per byte.
 func TestDecodeFactor(t *testing.T) {
 	worst, where := 0.0, ""
 	everyRequest(func(request kmsg.Request, version int16) {
@@ -86,7 +87,7 @@ func TestDecodeFactor(t *testing.T) {
 	}
 }
 
-// decodeCost is what decoding allocates, in bytes per byte.
+// decodeCost returns the bytes that decoding allocates per input byte.
 func decodeCost(t *testing.T, h Header, body []byte) float64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -98,7 +99,7 @@ func decodeCost(t *testing.T, h Header, body []byte) float64 {
 	return float64(after.TotalAlloc-before.TotalAlloc) / float64(len(body))
 }
 
-// manyTags gives a flexible body that ends without tags n empty ones.
+// manyTags appends n empty tagged fields to a flexible body that has none.
 func manyTags(body []byte, n int) []byte {
 	body = binary.AppendUvarint(body[:len(body)-1], uint64(n))
 	for tag := range n {

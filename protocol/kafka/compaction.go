@@ -6,29 +6,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Compaction says how far a partition of a compacted topic is compacted on one node. Answers to DescribeLogDirs carry it as a tagged field, which
-// clients that do not know it pass over.
+// Compaction is the compaction status of one partition on one node. DescribeLogDirs responses carry it as a tagged
+// field, which other clients ignore.
 type Compaction struct {
-	Until   int64  `json:"until"`            // the offset below which the partition is compacted; 0: it never was
-	Written int64  `json:"bytesBefore"`      // what is kept below Until took when it was written …
-	Left    int64  `json:"bytesAfter"`       // … and takes now
-	Dirty   int64  `json:"bytesDirty"`       // what was never compacted
-	Last    int64  `json:"lastRound"`        // ms since 1970; 0: there was none
-	Failed  string `json:"failed,omitempty"` // why the last round failed
+	Until   int64  `json:"until"`            // the partition is compacted below this offset; 0 if never compacted
+	Written int64  `json:"bytesBefore"`      // size of the data below Until before compaction
+	Left    int64  `json:"bytesAfter"`       // size of that data after compaction
+	Dirty   int64  `json:"bytesDirty"`       // bytes not yet compacted
+	Last    int64  `json:"lastRound"`        // Unix time of the last round in ms; 0 if none
+	Failed  string `json:"failed,omitempty"` // error of the last round
 }
 
-// compactionTag is far from the numbers that Kafka gives its own fields.
+// compactionTag is far above the tag numbers that Kafka uses.
 const compactionTag = 30_010
 
-// AddTo adds it to the tagged fields of a partition.
+// AddTo adds c to the tagged fields of a partition.
 func (c *Compaction) AddTo(tags *kmsg.Tags) {
 	b, err := json.Marshal(c)
-	if err == nil { // it has numbers and a string
+	if err == nil { // cannot fail: only numbers and a string
 		tags.Set(compactionTag, b)
 	}
 }
 
-// CompactionIn finds it among the tagged fields of a partition; nil if it is not there.
+// CompactionIn returns the Compaction in the tagged fields of a partition, or nil.
 func CompactionIn(tags *kmsg.Tags) (found *Compaction) {
 	tags.Each(func(tag uint32, value []byte) {
 		c := &Compaction{}

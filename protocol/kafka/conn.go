@@ -11,33 +11,34 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Conn is what is known of the client at the other end of a connection.
+// Conn holds the state of one client connection.
 type Conn struct {
 	wire *wire.Conn
 
-	used  used   // by the reading goroutine alone
-	login *login // the same; nil: nobody has to log in
+	used  used   // accessed only by the reader goroutine
+	login *login // reader goroutine only; nil if the listener does not require SASL
 
-	paused atomic.Int64 // until when nothing is read, in ns since 1970; 0: it is not
+	paused atomic.Int64 // Unix time in ns until which reading is paused; 0 if not paused
 
-	mu       sync.Mutex // guards what follows
-	clientID *string    // of the latest request that named one; changed by the reading goroutine alone
+	mu       sync.Mutex // guards the fields below
+	clientID *string    // from the latest request that had one; written only by the reader goroutine
 	software software
 }
 
-// Listener is the name of the listener by which the client came in: answers name addresses of that listener.
+// Listener returns the name of the listener that the client connected to. Responses advertise that listener's
+// addresses.
 func (c *Conn) Listener() string { return c.wire.Listener().Name() }
 
 // RemoteAddr is the client's address.
 func (c *Conn) RemoteAddr() netip.AddrPort { return c.wire.RemoteAddr() }
 
-// LogsIn says that clients of the listener have to log in.
+// RequiresAuth reports whether the listener requires SASL authentication.
 func (c *Conn) LogsIn() bool { return c.login != nil }
 
-// Principal is who the client is, as User:alice.
+// Principal returns the client's principal, such as User:alice.
 func (c *Conn) Principal() string { return c.wire.Principal() }
 
-// Pause lets no further request in for a while. The longest pause counts.
+// Pause stops reading requests for the given duration. If pauses overlap, the latest end applies.
 func (c *Conn) Pause(wait time.Duration) {
 	if wait <= 0 {
 		return
@@ -50,7 +51,7 @@ func (c *Conn) Pause(wait time.Duration) {
 	}
 }
 
-// awaitPause returns when requests may be read again, or when the connection ends.
+// awaitPause blocks until the pause ends or the connection closes.
 func (c *Conn) awaitPause() {
 	until := c.paused.Load()
 	if until == 0 {
@@ -66,30 +67,30 @@ func (c *Conn) awaitPause() {
 	c.paused.CompareAndSwap(until, 0)
 }
 
-// LocalAddr is the address on which the client reached this node.
+// LocalAddr returns the local address that the client connected to.
 func (c *Conn) LocalAddr() netip.AddrPort { return c.wire.LocalAddr() }
 
-// Context ends with the connection.
+// Context returns a context that is canceled when the connection closes.
 func (c *Conn) Context() context.Context { return c.wire.Context() }
 
-// Draining closes when the listener wants to close; long polls then answer with what they have.
+// Draining returns a channel that is closed when the listener starts to shut down. Long polls then respond immediately.
 func (c *Conn) Draining() <-chan struct{} { return c.wire.Draining() }
 
-// SetSoftware records what the client called itself in ApiVersions (KIP-511).
+// SetSoftware records the client software name and version from ApiVersions (KIP-511).
 func (c *Conn) SetSoftware(name, version string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.software = software{name, version}
 }
 
-// Software is what the client called itself, empty if it did not.
+// Software returns the client software name and version, or empty strings if the client sent none.
 func (c *Conn) Software() (name, version string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.software.name, c.software.version
 }
 
-// ClientID is that of the latest request that named one.
+// ClientID returns the client id of the latest request that had one.
 func (c *Conn) ClientID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,8 +106,8 @@ func (c *Conn) softwareNow() software {
 	return c.software
 }
 
-// String names the client for the listener's log lines: its id and its software, as far as it told them. The address stands
-// there by itself.
+// String describes the client for the listener's logs: its client id and software, if known. The address is logged
+// separately.
 func (c *Conn) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

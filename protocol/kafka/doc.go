@@ -1,15 +1,18 @@
-// Package kafka speaks Kafka's protocol: bytes to requests, replies to bytes, in order. It knows no meaning.
+// Package kafka implements the Kafka wire protocol: it decodes requests and encodes responses in request order. It does
+// not implement the semantics of any API.
 //
-// It owns the request header, the choice of decoder by key and version, the guards against hostile lengths, the order
-// of replies on a connection, and the answers that the protocol itself prescribes: the special answer to an ApiVersions
-// request of an unknown version, and closing on anything that is not in the [Table]. The bodies are kmsg's.
+// It owns the request header, decoder selection by API key and version, the checks against malicious lengths, response
+// ordering on a connection, and the behaviour that the protocol itself prescribes: the special response to an
+// ApiVersions request of an unknown version, and closing the connection on any request that is not in the [Table].
+// Request and response bodies are kmsg types.
 //
 // # Two phases
 //
-// A request is handled in two phases. Phase one is the [Handler]: it runs on the connection's reading goroutine, in
-// request order, and must not wait; what it does there (propose batches to the log) keeps that order. It returns a
-// [Reply], whose second phase runs on the connection's writing goroutine, again in request order, and may wait. So one
-// connection pipelines many Produce requests, and yet every answer leaves in its place, as Kafka promises.
+// A request is handled in two phases. Phase one is the [Handler]. It runs on the connection's reader goroutine in
+// request order and must not block; its side effects (such as proposing batches to the log) keep that order. It returns
+// a [Reply], which runs as phase two on the connection's writer goroutine, again in request order, and may block. One
+// connection can therefore pipeline many Produce requests while responses are sent in request order, as Kafka
+// guarantees.
 //
 //	table, err := kafka.NewTable([]kafka.API{{Key: kafka.ApiVersions, Min: 0, Max: 4, Handle: f.apiVersions}, …})
 //	server, err := kafka.NewServer(table, kafka.Options{Logger: log})
@@ -22,8 +25,8 @@
 //		})
 //	}
 //
-// How much may wait on one connection is bounded by package wire: replies by count and bytes, requests by the
-// listener's budget.
+// Package wire limits the pending work on a connection: replies by count and bytes, requests by the listener's memory
+// budget.
 //
-// It does not authorise, does not know topics, and keeps no state but what the client said of itself ([Conn]).
+// The package performs no authorization, knows nothing about topics, and keeps only per-client state ([Conn]).
 package kafka

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// extensionTag is the tagged field in which duolog's own tools and nodes exchange what Kafka's schemas have no field
-// for, as JSON. Kafka numbers its tagged fields from 0, and every other broker and client ignores unknown ones.
+// extensionTag is the tagged field in which duolog's tools and nodes exchange, as JSON, data that Kafka's schemas have
+// no field for. Kafka numbers its tagged fields from 0, and other brokers and clients ignore unknown tags.
 const extensionTag = 0x6475
 
 // SetExtension puts a value into the tagged fields of a request or a response.
@@ -19,7 +19,7 @@ func SetExtension(tags *kmsg.Tags, value any) error {
 	return err
 }
 
-// Extension reads what SetExtension has written, and reports whether it is there.
+// Extension decodes the value written by SetExtension and reports whether it was present.
 func Extension(tags *kmsg.Tags, value any) (found bool, err error) {
 	tags.Each(func(tag uint32, encoded []byte) {
 		if tag == extensionTag {

@@ -5,31 +5,32 @@ import (
 	"errors"
 )
 
-// decodeFactor bounds what kmsg may allocate per byte of a request that is not Produce: it refuses an array length that
-// the remaining bytes cannot hold, so the worst is a list of the smallest elements. TestDecodeFactor measures it.
+// decodeFactor bounds the bytes that kmsg allocates per byte of a non-Produce request. kmsg rejects an array length
+// that exceeds the remaining bytes, so the worst case is an array of the smallest elements. TestDecodeFactor measures
+// it.
 const decodeFactor = 64
 
-// freeDecodeBytes is the size up to which a request's decoding is not charged to the listener's budget.
+// freeDecodeBytes is the largest request whose decoding is not charged to the listener's budget.
 const freeDecodeBytes = 4 << 10
 
-// What one element of a Produce request costs us: decoded, and answered.
+// Memory cost of one element of a Produce request, including its part of the response.
 const (
 	produceTopicCost     = 192
 	producePartitionCost = 256
 	produceFreeCost      = 1 << 20
-	produceCostFactor    = 4 // an honest partition has a batch of at least 61 bytes
+	produceCostFactor    = 4 // a valid partition has a batch of at least 61 bytes
 )
 
-var errImplausible = errors.New("it lists more partitions than its bytes can fill")
+var errImplausible = errors.New("request lists too many partitions for its size")
 
-// checkProduce walks a Produce body without decoding it and refuses lists of empty elements, which would cost dozens of
-// times their bytes. A Produce request may have 100 MiB, so the general bound does not do here.
+// checkProduce scans a Produce body without decoding it and rejects arrays of empty elements, which would allocate
+// dozens of times their encoded size. A Produce request may be 100 MiB, so decodeFactor is too loose a bound here.
 func checkProduce(body []byte, version int16) error {
 	r := reader{rest: body, compact: version >= 9}
 	if version >= 3 {
 		r.skipString() // transactional id
 	}
-	r.take(2 + 4) // acks, time-out
+	r.take(2 + 4) // acks, timeout
 	budget := produceFreeCost + produceCostFactor*len(body)
 	for topics := r.arrayLen(); topics > 0 && !r.failed; topics-- {
 		budget -= produceTopicCost
@@ -51,13 +52,13 @@ func checkProduce(body []byte, version int16) error {
 			return errImplausible
 		}
 	}
-	return nil // what is cut short, the decoder reports
+	return nil // the decoder reports truncation
 }
 
-// reader walks the protocol's primitive types. After the first failure it yields zeros.
+// reader reads the protocol's primitive types. After the first failure it returns zero values.
 type reader struct {
 	rest    []byte
-	compact bool // flexible version: lengths are unsigned varints, one too high; tags exist
+	compact bool // flexible version: lengths are unsigned varints of length+1, and tagged fields exist
 	failed  bool
 }
 
@@ -95,7 +96,7 @@ func (r *reader) uvarint() uint32 {
 	return uint32(v)
 }
 
-// arrayLen, skipString and skipBytes take null as empty.
+// arrayLen, skipString and skipBytes treat null as empty.
 func (r *reader) arrayLen() int {
 	if r.compact {
 		return int(r.uvarint()) - 1

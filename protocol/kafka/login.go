@@ -14,13 +14,13 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Logins say how clients of a listener log in (SASL).
+// SASLConfig configures SASL authentication for a listener.
 type Logins struct {
 	Mechanisms []string
 	Users      sasl.Users
 	Tokens     sasl.Tokens   // for OAUTHBEARER
-	Session    time.Duration // after which a client has to log in again (KIP-368); 0: never
-	Delay      time.Duration // of the answer to a login that has failed
+	Session    time.Duration // time after which a client must re-authenticate (KIP-368); 0 means never
+	Delay      time.Duration // delay of the response to a failed authentication
 }
 
 const (
@@ -31,24 +31,25 @@ const (
 	errorIllegalState         = 34
 	errorLoginFailed          = 58
 
-	// maxLoginBytes is what a frame may have of a client that has not logged in (sasl.server.max.receive.size).
+	// maxAuthBytes is the maximum frame size before authentication (sasl.server.max.receive.size).
 	maxLoginBytes = 512 << 10
-	// sessionLeast is the least time between two logins of a connection, as Kafka has it.
+	// minSession is the minimum time between two authentications on a connection, as in Kafka.
 	sessionLeast = time.Second
 )
 
-// login is how far the client of a connection has come with logging in. It belongs to the reading goroutine.
+// authState is the SASL state of a connection. Only the reader goroutine accesses it.
 type login struct {
 	Logins
 	mechanism string
-	exchange  sasl.Exchange // nil: none is under way
-	bare      bool          // its messages have no headers, as after SaslHandshake v0
-	user      string        // who has logged in
+	exchange  sasl.Exchange // nil if no exchange is in progress
+	bare      bool          // SASL messages have no request headers (after SaslHandshake v0)
+	user      string        // authenticated user
 	since     time.Time
-	ends      time.Time // the login, as its token says; zero: it does not
+	ends      time.Time // token expiry; zero if none
 }
 
-// LogIn serves a connection until its client has logged in, where its listener asks for that. Serve goes on then.
+// Authenticate serves a connection until its client has authenticated, if the listener requires that. Serve takes over
+// afterwards.
 func (s *Server) LogIn(w *wire.Conn) error {
 	conn := s.connOf(w)
 	if conn.login == nil {
@@ -62,8 +63,8 @@ func (s *Server) LogIn(w *wire.Conn) error {
 	return nil
 }
 
-// logIn takes a request that belongs to a login, and lets no other one pass of a client that is not in. It returns false for those that are to be
-// served as any.
+// handleAuth handles SASL requests and rejects all other requests from an unauthenticated client. It returns false if
+// the request should be served normally.
 func (s *Server) logIn(conn *Conn, frame wire.Frame, row *served, h Header, body []byte) (taken bool, err error) {
 	l, now := conn.login, time.Now()
 	switch {
@@ -72,7 +73,7 @@ func (s *Server) logIn(conn *Conn, frame wire.Frame, row *served, h Header, body
 	case l.exchange != nil && h.Key == int16(kmsg.Metadata):
 		return true, s.refuseMetadata(conn, frame, row, h, body)
 	case l.exchange != nil, l.user == "" && h.Key != keyApiVersions && h.Key != keySASLHandshake:
-		return true, fmt.Errorf("%w: the client sends %s, and has yet to log in; is it set to a security protocol with SASL?", wire.ErrLogin, row.api.Key.Name())
+		return true, fmt.Errorf("%w: client sent %s before authenticating; check that its security protocol uses SASL", wire.ErrLogin, row.api.Key.Name())
 	case h.Key == keySASLHandshake && (l.user == "" || l.session() > 0 && now.Sub(l.since) >= sessionLeast):
 		return true, s.beginLogin(conn, frame, row, h, body)
 	case l.user != "":
@@ -81,8 +82,8 @@ func (s *Server) logIn(conn *Conn, frame wire.Frame, row *served, h Header, body
 	return false, nil
 }
 
-// refuseMetadata ends a login that the client takes for finished, with Kafka's code. kafkajs does so after its token was refused, and would connect
-// again and again if it got no answer.
+// rejectMetadata fails, with Kafka's error code, an exchange that the client wrongly considers complete. kafkajs sends
+// Metadata after its token is rejected, and would reconnect forever without a response.
 func (s *Server) refuseMetadata(conn *Conn, frame wire.Frame, row *served, h Header, body []byte) error {
 	decoded, _, err := decodeBody(h, body)
 	if err != nil {
@@ -93,14 +94,15 @@ func (s *Server) refuseMetadata(conn *Conn, frame wire.Frame, row *served, h Hea
 	for _, t := range decoded.(*kmsg.MetadataRequest).Topics {
 		response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{ErrorCode: errorIllegalState, Topic: cmp.Or(t.Topic, new("")), TopicID: t.TopicID})
 	}
-	_, why := conn.login.exchange.Next(nil) // no mechanism takes an empty message, and a refused token has its reason
-	return cmp.Or(s.queue(frame, row, h, &Request{Conn: conn, Received: time.Now()}, Now(response)), fmt.Errorf("%w: it has not finished: %w", wire.ErrLogin, why))
+	_, why := conn.login.exchange.Next(nil) // every mechanism rejects an empty message; a rejected token yields its reason
+	return cmp.Or(s.queue(frame, row, h, &Request{Conn: conn, Received: time.Now()}, Now(response)), fmt.Errorf("%w: SASL exchange incomplete: %w", wire.ErrLogin, why))
 }
 
-// check says why a login holds no longer. A new password ends none: the user's clients get it one after the other.
+// check returns an error if the session is no longer valid. A password change does not invalidate sessions, because the
+// user's clients pick up the new password one at a time.
 func (l *login) check() error {
 	if session := l.session(); session > 0 && time.Since(l.since) > session {
-		return fmt.Errorf("%w: %s has not done so again in time (connections.max.reauth.ms)", wire.ErrLogin, l.user)
+		return fmt.Errorf("%w: session of %s expired without re-authentication (connections.max.reauth.ms)", wire.ErrLogin, l.user)
 	}
 	if l.mechanism != sasl.OAuthBearer && !l.Users.Has(l.user) {
 		return fmt.Errorf("%w: user %s was removed or disabled", wire.ErrLogin, l.user)
@@ -118,9 +120,9 @@ func (s *Server) beginLogin(conn *Conn, frame wire.Frame, row *served, h Header,
 	response.SupportedMechanisms = l.Mechanisms
 	if !slices.Contains(l.Mechanisms, asked) {
 		response.ErrorCode = errorUnsupportedMechanism
-		err = fmt.Errorf("%w: the client wants to do so by %.64q, and listener %s takes %s (sasl.enabled.mechanisms)", wire.ErrLogin, asked, conn.Listener(), strings.Join(l.Mechanisms, ", "))
+		err = fmt.Errorf("%w: unsupported SASL mechanism %.64q; listener %s accepts %s (sasl.enabled.mechanisms)", wire.ErrLogin, asked, conn.Listener(), strings.Join(l.Mechanisms, ", "))
 	} else if l.exchange, l.bare = l.begin(asked), h.Version == 0; l.user != "" && asked != l.mechanism {
-		l.exchange = sasl.Refuse(fmt.Sprintf("a session that began by %s can't be renewed by %s", l.mechanism, asked))
+		l.exchange = sasl.Refuse(fmt.Sprintf("cannot change SASL mechanism from %s to %s during re-authentication", l.mechanism, asked))
 	} else {
 		l.mechanism = asked
 	}
@@ -134,7 +136,7 @@ func (l *login) begin(mechanism string) sasl.Exchange {
 	return sasl.Begin(mechanism, l.Users)
 }
 
-// session is how long the client may go on without logging in again; 0: as long as it likes.
+// session returns the session lifetime, or 0 if it is unlimited.
 func (l *login) session() time.Duration {
 	if l.ends.IsZero() {
 		return l.Session
@@ -162,7 +164,8 @@ func (s *Server) continueLogin(conn *Conn, frame wire.Frame, row *served, h Head
 	return cmp.Or(s.queue(frame, row, h, &Request{Conn: conn, Received: time.Now()}, Now(response)), err)
 }
 
-// takeBare goes on with a login whose messages have no headers. One that fails ends the connection without a word.
+// handleRawToken continues an exchange whose messages have no request headers. On failure the connection is closed
+// without a response.
 func (s *Server) takeBare(conn *Conn, frame wire.Frame) error {
 	answer, err := conn.login.next(conn, frame.Bytes)
 	frame.Release()
@@ -172,12 +175,13 @@ func (s *Server) takeBare(conn *Conn, frame wire.Frame) error {
 	return conn.wire.Send(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer)
 }
 
-// next takes a message of the login under way. An error comes as late as the listener wants it, and is the end of the connection.
+// next processes one message of the current exchange. An error is returned after the listener's failure delay and
+// closes the connection.
 func (l *login) next(conn *Conn, message []byte) ([]byte, error) {
 	answer, err := l.exchange.Next(message)
 	user := l.exchange.User()
 	if err == nil && user != "" && l.user != "" && user != l.user {
-		err = sasl.Refusal(fmt.Sprintf("a session of %s can't be renewed by %s", l.user, user))
+		err = sasl.Refusal(fmt.Sprintf("cannot change user from %s to %s during re-authentication", l.user, user))
 	}
 	if err != nil {
 		select {

@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// onePipe is a listener that accepts the connections that it is given.
+// pipeListener is a listener that accepts the connections sent to it.
 type onePipe chan net.Conn
 
 func (p onePipe) Accept() (net.Conn, error) {
@@ -31,12 +31,12 @@ func (p onePipe) Accept() (net.Conn, error) {
 func (p onePipe) Close() error   { close(p); return nil }
 func (p onePipe) Addr() net.Addr { return &net.TCPAddr{} }
 
-// guarded is a server whose clients have to log in as alice, with the password pencil. It runs in a bubble.
+// saslServer is a server that requires authentication as alice with the password pencil. It runs on virtual time.
 type guarded struct {
 	t     *testing.T
 	pipe  onePipe
 	log   *logtext.Text
-	asked []string // the principals of requests for metadata
+	asked []string // principals of the Metadata requests received
 }
 
 func guard(t *testing.T, session time.Duration) *guarded {
@@ -75,7 +75,7 @@ func (g *guarded) dial() net.Conn {
 	return ours
 }
 
-// ask sends a request and returns what it is answered, false if the connection ends instead.
+// roundTrip sends a request and returns the response, or false if the connection closes instead.
 func ask(t *testing.T, c net.Conn, r kmsg.Request, version int16) (kmsg.Response, bool) {
 	t.Helper()
 	r.SetVersion(version)
@@ -95,7 +95,7 @@ func ask(t *testing.T, c net.Conn, r kmsg.Request, version int16) (kmsg.Response
 	return answer, true
 }
 
-// token writes a frame, if there is one, and reads the next.
+// token writes a frame, unless message is nil, and reads the next frame.
 func token(c net.Conn, message []byte) ([]byte, bool) {
 	if message != nil {
 		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(message))), message...)); err != nil {
@@ -121,7 +121,8 @@ func say(message string) *kmsg.SASLAuthenticateRequest {
 
 const rightPassword = "\x00alice\x00pencil"
 
-// TestNobodyIsServedBeforeALogin: whatever else a client sends first, it reaches no handler, and the log says why the connection ends.
+// TestRequestsRejectedBeforeAuth checks that no request reaches a handler before authentication, and that the log gives
+// the reason for closing the connection.
 func TestNobodyIsServedBeforeALogin(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := guard(t, 0)
@@ -136,7 +137,7 @@ func TestNobodyIsServedBeforeALogin(t *testing.T) {
 			c := g.dial()
 			before(c)
 			answer, ok := ask(t, c, kmsg.NewPtrMetadataRequest(), 13)
-			if ok && answer.(*kmsg.MetadataResponse).ErrorCode == errorIllegalState { // within a login, which ends by that
+			if ok && answer.(*kmsg.MetadataResponse).ErrorCode == errorIllegalState { // sent during an exchange, which then fails
 				answer, ok = ask(t, c, say(rightPassword), 2)
 			}
 			if ok || len(g.asked) > 0 {
@@ -149,7 +150,8 @@ func TestNobodyIsServedBeforeALogin(t *testing.T) {
 	})
 }
 
-// TestLogins: both forms of the handshake let in who has the password, and others hear no more than that it failed.
+// TestSASLAuthentication checks that both handshake versions accept the right password, and that a failure reveals no
+// details to the client.
 func TestLogins(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := guard(t, 0)
@@ -194,7 +196,7 @@ func TestLogins(t *testing.T) {
 	})
 }
 
-// TestSessions: a client goes on by logging in again as the same user in time, and no other way.
+// TestReauthentication checks that a session continues only if the client re-authenticates in time as the same user.
 func TestSessions(t *testing.T) {
 	const session = time.Minute
 	for name, test := range map[string]struct {
@@ -220,7 +222,7 @@ func TestSessions(t *testing.T) {
 				if answer, _ := ask(t, c, say(rightPassword), 2); answer.(*kmsg.SASLAuthenticateResponse).SessionLifetimeMillis != session.Milliseconds() {
 					t.Errorf("%+v", answer)
 				}
-				time.Sleep(test.wait) // virtual
+				time.Sleep(test.wait) // virtual time
 				if test.again {
 					answer, _ := ask(t, c, begin(test.with), 1)
 					if code := answer.(*kmsg.SASLHandshakeResponse).ErrorCode; (code == 34) != (test.wait < time.Second) {
@@ -236,7 +238,7 @@ func TestSessions(t *testing.T) {
 	}
 }
 
-// TestLargeFramesBeforeALogin end the connection before anybody holds them.
+// TestLargeFrameRejectedBeforeAuth checks that a large frame closes the connection before memory is allocated for it.
 func TestLargeFramesBeforeALogin(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := guard(t, 0)

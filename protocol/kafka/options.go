@@ -8,19 +8,22 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// Options of a server; zero values mean the defaults.
+// Options configures a server. Zero values select the defaults.
 type Options struct {
-	// MaxControlBytes bounds every request that is not Produce. Kafka allows all of them 100 MiB; a Fetch of 100,000
-	// partitions has 4 MiB. Decoding may take many times the request's bytes, hence the tighter bound. Default 8 MiB.
+	// MaxControlBytes limits the size of every request except Produce. Kafka allows 100 MiB for all requests; a Fetch
+	// of 100,000 partitions is 4 MiB. The limit is tighter because decoding can allocate many times the request size.
+	// Default 8 MiB.
 	MaxControlBytes int
-	// SlowAfter says how long a request may take before a line of the log tells where the time went; nil or 0: there are no such lines.
+	// SlowAfter returns the duration above which a request is logged as slow, with a time breakdown. Nil or 0 disables
+	// the log.
 	SlowAfter func() time.Duration
 
-	// Logins says how clients of a listener log in that lets nobody in without (wire.Options.LogIn). Nil: nobody can.
+	// SASL returns the SASL configuration of a listener that requires authentication (wire.Options.RequireAuth). If it
+	// is nil, no client can authenticate.
 	Logins func(listener string) Logins
 
 	Logger  *slog.Logger
-	Metrics *metrics.Registry // nil: counted, shown nowhere
+	Metrics *metrics.Registry // if nil, metrics are not exported
 }
 
 func (o Options) withDefaults() Options {
@@ -33,10 +36,10 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Validate names the first bound that makes no sense.
+// Validate returns an error for the first invalid option.
 func (o Options) Validate() error {
 	if o.MaxControlBytes < 0 {
-		return fmt.Errorf("kafka: MaxControlBytes must be above zero, it is %d", o.MaxControlBytes)
+		return fmt.Errorf("kafka: MaxControlBytes must be positive, got %d", o.MaxControlBytes)
 	}
 	return nil
 }

@@ -9,38 +9,39 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Handler is phase one of a request: it runs in request order on the connection's reading goroutine and must not wait.
+// Handler is phase one of a request. It runs in request order on the connection's reader goroutine and must not block.
 type Handler func(r *Request) Reply
 
 // Reply is phase two of a request.
 type Reply struct {
 	wait      func(ctx context.Context) (Response, error)
-	frameless bool // wait needs nothing of the request
+	frameless bool // wait does not use the request's frame
 }
 
-// NoReply is for requests that are not answered (Produce with acks=0, once nothing can fail any more).
+// NoReply is for requests without a response (Produce with acks=0, once it can no longer fail).
 var NoReply = Reply{}
 
-// Now answers with what is known already.
+// Now returns a Reply for a response that is already available.
 func Now(response Response) Reply {
 	return Deferred(func(context.Context) (Response, error) { return response, nil })
 }
 
-// Deferred answers when its turn has come: wait runs on the connection's writing goroutine, after all earlier replies, and
-// may wait. ctx ends with the connection. No response and no error: none is owed. An error closes the connection.
+// Deferred returns a Reply that calls wait on the connection's writer goroutine, after all earlier replies. wait may
+// block; ctx is canceled when the connection closes. If wait returns a nil response and no error, nothing is sent. An
+// error closes the connection.
 func Deferred(wait func(ctx context.Context) (Response, error)) Reply {
 	return Reply{wait: wait}
 }
 
-// WithoutFrame says that the reply needs nothing of its request any more. What the request's frame holds of the listener's
-// budget is then given back at once, and not only when the reply is made: for replies that may wait for minutes.
+// WithoutFrame marks the reply as not using its request's frame. The frame's share of the listener's budget is then
+// released immediately instead of when the reply completes. Use it for replies that may wait for minutes.
 func (r Reply) WithoutFrame() Reply {
 	r.frameless = true
 	return r
 }
 
-// Then lets change what a reply answers before it is encoded. A request that gets no answer has a nil one, and gets none. An error closes
-// the connection.
+// Then lets change modify the response before it is encoded. For a request without a response, change receives nil and
+// nothing is sent. An error closes the connection.
 func (r Reply) Then(change func(Response) (Response, error)) Reply {
 	wait := r.wait
 	if wait == nil {
@@ -56,7 +57,7 @@ func (r Reply) Then(change func(Response) (Response, error)) Reply {
 	return r
 }
 
-// Close closes the connection, after earlier replies have left; reason goes to the log.
+// Close closes the connection after earlier replies are sent, and logs reason.
 func Close(reason error) Reply {
 	return Deferred(func(context.Context) (Response, error) { return nil, reason })
 }
@@ -69,8 +70,9 @@ type Response interface {
 	AppendTo([]byte) []byte
 }
 
-// Gatherer is a Response that hands its bytes out in pieces, so that record batches are not copied again. Gather appends
-// to head and returns head, grown, as the first piece. Release is called when they have left, or never will.
+// Gatherer is a Response that returns its bytes as several buffers, so that record batches are not copied again. Gather
+// appends to head and returns the extended head as the first buffer. Release is called once the buffers are written or
+// discarded.
 type Gatherer interface {
 	Response
 	Gather(head []byte) net.Buffers
@@ -80,8 +82,8 @@ type Gatherer interface {
 // lengthBytes is the size of a frame's length prefix.
 const lengthBytes = 4
 
-// encode writes a response frame: length, header, body. Header version 1 (with tags) belongs to flexible versions, but
-// ApiVersions answers always have version 0: the client can't know yet what we speak (KIP-511).
+// encode builds a response frame: length, header, body. Flexible versions use header version 1 (with tags), but
+// ApiVersions responses always use version 0 because the client does not know the broker's versions yet (KIP-511).
 func encode(scratch []byte, h Header, response Response) (reply wire.Reply, err error) {
 	response.SetVersion(h.Version)
 	head := append(scratch[:0], 0, 0, 0, 0)
@@ -99,7 +101,7 @@ func encode(scratch []byte, h Header, response Response) (reply wire.Reply, err 
 		size += len(piece)
 	}
 	if size > 1<<31-1 {
-		return reply, fmt.Errorf("kafka: a response of %d bytes does not fit into a frame", size)
+		return reply, fmt.Errorf("kafka: response of %d bytes exceeds the maximum frame size", size)
 	}
 	binary.BigEndian.PutUint32(reply.Pieces[0], uint32(size))
 	return reply, nil

@@ -17,8 +17,8 @@ import (
 //
 // All strings are valid UTF-8, whatever the client sent.
 //
-// The strings and byte slices of Produce and Fetch bodies share the memory of the frame. It is not used for anything else,
-// unless the row in the table says ReuseRequest; but copy a name that is to be kept longer than the request.
+// The strings and byte slices of Produce and Fetch bodies alias the frame's memory. That memory is reused only if the
+// API sets ReuseRequest; even so, copy any name that outlives the request.
 type Request struct {
 	Key, Version  int16
 	CorrelationID int32
@@ -26,31 +26,31 @@ type Request struct {
 	Body          kmsg.Request
 	Conn          *Conn
 	Received      time.Time
-	Memory        *memory.Block // where the request lies
-	spelled       spellings     // what the client wrote in other bytes than UTF-8
+	Memory        *memory.Block // backing memory of the request
+	spelled       spellings     // original bytes of strings that were not valid UTF-8
 
-	wire.Spending // where its time went; handlers add what they know
+	wire.Spending // time breakdown; handlers add to it
 }
 
-// Header is a request's header, versions 1 and 2. (Version 0 belonged to a request that no longer exists.)
+// Header is a request header, version 1 or 2. (Version 0 was used only by a request that Kafka has removed.)
 type Header struct {
 	Key, Version  int16
 	CorrelationID int32
 	ClientID      *string
 }
 
-// Errors that close a connection. Kafka answers neither of them.
+// Errors that close a connection. Kafka sends no response in these cases.
 var (
-	ErrMalformed   = errors.New("request cannot be decoded")
-	ErrUnsupported = errors.New("request is not served")
-	ErrOversized   = errors.New("request is larger than its kind may be")
+	ErrMalformed   = errors.New("malformed request")
+	ErrUnsupported = errors.New("unsupported request")
+	ErrOversized   = errors.New("request too large")
 )
 
 // headerBytes is the fixed part of a header: key, version, correlation id.
 const headerBytes = 8
 
-// ParseHeader reads the header and returns the bytes behind it. flexible says, from key and version, whether tags follow
-// the client id; they are skipped, whatever they are. A client id that is like known is known.
+// ParseHeader parses the header and returns the bytes after it. flexible reports, by key and version, whether tagged
+// fields follow the client id; they are skipped. If the client id equals *known, the pointer known is reused.
 func ParseHeader(frame []byte, known *string, flexible func(key, version int16) bool) (Header, []byte, error) {
 	if len(frame) < headerBytes {
 		return Header{}, nil, fmt.Errorf("%w: header of %d bytes", ErrMalformed, len(frame))
@@ -71,13 +71,13 @@ func ParseHeader(frame []byte, known *string, flexible func(key, version int16) 
 	r.compact = flexible(h.Key, h.Version)
 	r.skipTags()
 	if r.failed {
-		return h, nil, fmt.Errorf("%w: header of key %d version %d is cut short", ErrMalformed, h.Key, h.Version)
+		return h, nil, fmt.Errorf("%w: truncated header for key %d version %d", ErrMalformed, h.Key, h.Version)
 	}
 	return h, r.rest, nil
 }
 
-// decodeBody decodes the body of a request, and tells which of its strings were no UTF-8. It allocates at most decodeFactor times len(body), or for Produce what
-// checkProduce allows.
+// decodeBody decodes a request body and returns the original bytes of strings that were not valid UTF-8. It allocates
+// at most decodeFactor times len(body), or for Produce the amount that checkProduce allows.
 func decodeBody(h Header, body []byte) (kmsg.Request, spellings, error) {
 	request := kmsg.RequestForKey(h.Key)
 	request.SetVersion(h.Version)

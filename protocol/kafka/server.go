@@ -18,7 +18,7 @@ const (
 	errorUnsupportedVersion = 35
 )
 
-// Server serves a table on connections. It is safe for use by many listeners.
+// Server serves the APIs of a Table. Several listeners can share one Server.
 type Server struct {
 	table  *Table
 	opts   Options
@@ -28,7 +28,7 @@ type Server struct {
 	slow   *wire.Slow
 }
 
-// served is a row with what is counted of it.
+// servedAPI is an API with its metrics.
 type served struct {
 	api      *API
 	flexible int16 // the first flexible version
@@ -36,7 +36,7 @@ type served struct {
 	seconds  metrics.Histogram
 }
 
-// NewServer makes a server for the table.
+// NewServer returns a server for the table.
 func NewServer(table *Table, o Options) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func NewServer(table *Table, o Options) (*Server, error) {
 	return s, nil
 }
 
-// Serve is the wire.Handler: it reads requests until the connection ends.
+// Serve is the wire.Handler. It reads requests until the connection closes.
 func (s *Server) Serve(w *wire.Conn) error {
 	conn := s.connOf(w)
 	for {
@@ -65,7 +65,7 @@ func (s *Server) Serve(w *wire.Conn) error {
 	}
 }
 
-// connOf is what is known of the client of a connection.
+// connOf returns the client state of a connection, creating it on first use.
 func (s *Server) connOf(w *wire.Conn) *Conn {
 	if known, ok := w.Who().(*Conn); ok {
 		return known
@@ -95,7 +95,7 @@ func (s *Server) serveNext(conn *Conn) error {
 	return nil
 }
 
-// serveFrame runs phase one and queues phase two, or says why the connection must close.
+// serveFrame runs phase one and queues phase two. An error closes the connection.
 func (s *Server) serveFrame(conn *Conn, frame wire.Frame) error {
 	if conn.login != nil && conn.login.exchange != nil && conn.login.bare {
 		return s.takeBare(conn, frame)
@@ -112,7 +112,7 @@ func (s *Server) serveFrame(conn *Conn, frame wire.Frame) error {
 	case h.Key == keyApiVersions && (h.Version < 0 || h.Version > row.api.Max):
 		return s.queue(frame, row, Header{Key: h.Key, CorrelationID: h.CorrelationID}, &Request{Conn: conn, Received: time.Now()}, Now(row.api.tooNew()))
 	case h.Version < row.api.Min || h.Version > row.api.Max:
-		return fmt.Errorf("%w: %s version %d, we serve %d to %d", ErrUnsupported, row.api.Key.Name(), h.Version, row.api.Min, row.api.Max)
+		return fmt.Errorf("%w: %s version %d, supported versions are %d to %d", ErrUnsupported, row.api.Key.Name(), h.Version, row.api.Min, row.api.Max)
 	}
 	if conn.login != nil {
 		if taken, err := s.logIn(conn, frame, row, h, body); taken || err != nil {
@@ -132,14 +132,14 @@ func (s *Server) serveFrame(conn *Conn, frame wire.Frame) error {
 	return s.queue(frame, row, h, request, reply)
 }
 
-// isFlexible says whether requests of this key and version have tagged fields. A version above the served ones counts as
-// not flexible: of such a request only the correlation id will be used.
+// isFlexible reports whether requests of this key and version have tagged fields. An unsupported higher version counts
+// as not flexible, because only its correlation id is used.
 func (s *Server) isFlexible(key, version int16) bool {
 	row := s.served[key]
 	return row != nil && version >= row.flexible && version <= row.api.Max
 }
 
-// decode charges what decoding may allocate to the listener's budget while it lasts.
+// decode decodes a request and charges the worst-case allocation to the listener's budget while it does so.
 func (s *Server) decode(conn *Conn, frame wire.Frame, h Header, body []byte) (kmsg.Request, spellings, error) {
 	if h.Key == keyProduce || len(body) <= freeDecodeBytes {
 		return decodeBody(h, body)
@@ -155,7 +155,7 @@ func (s *Server) decode(conn *Conn, frame wire.Frame, h Header, body []byte) (km
 	return decodeBody(h, body)
 }
 
-// queue puts phase two in line on the connection's writer.
+// queue enqueues phase two on the connection's writer.
 func (s *Server) queue(frame wire.Frame, row *served, h Header, r *Request, reply Reply) error {
 	row.requests.Inc()
 	if reply.wait == nil {
@@ -191,8 +191,8 @@ func (s *Server) queue(frame wire.Frame, row *served, h Header, r *Request, repl
 	})
 }
 
-// tooNew answers an ApiVersions request of a version we don't know: version 0, error 35, and this one key, from which the
-// client learns what to ask instead (KIP-511).
+// unsupportedVersion builds the response to an ApiVersions request of an unknown version: version 0, error 35, and only
+// the ApiVersions key, from which the client learns which version to retry with (KIP-511).
 func (a *API) tooNew() Response {
 	response := kmsg.NewPtrApiVersionsResponse()
 	response.ErrorCode = errorUnsupportedVersion

@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// testDoor serves rows and returns a connection to it, and a function that closes the door and returns its log.
+// startServer serves rows. It returns a client connection and a function that closes the listener and returns its log.
 func testDoor(t *testing.T, rows ...API) (net.Conn, func() string) {
 	t.Helper()
 	rows = append(rows, API{Key: kmsg.ApiVersions, Max: 4, Handle: func(r *Request) Reply {
@@ -69,7 +69,7 @@ func send(t *testing.T, c net.Conn, correlation int32, request kmsg.Request) {
 	}
 }
 
-// receive reads a response frame and returns its correlation id and what follows.
+// receive reads a response frame and returns its correlation id and the remaining bytes.
 func receive(t *testing.T, c net.Conn) (int32, []byte) {
 	t.Helper()
 	var length [4]byte
@@ -105,7 +105,7 @@ func TestUnknownApiVersionsVersionIsAnswered(t *testing.T) {
 	}
 }
 
-// The response header of ApiVersions never has tags; that of other flexible versions has.
+// The ApiVersions response header never has tagged fields; flexible versions of other APIs do.
 func TestResponseHeaders(t *testing.T) {
 	c, _ := testDoor(t, API{Key: kmsg.Metadata, Max: 13, Handle: func(r *Request) Reply {
 		return Now(kmsg.NewPtrMetadataResponse())
@@ -151,7 +151,7 @@ func TestAnswersLeaveInRequestOrder(t *testing.T) {
 	for id := int32(1); id <= 3; id++ {
 		send(t, c, id, request(kmsg.NewPtrMetadataRequest(), 4))
 	}
-	all.Wait() // all three were begun while the first one waits
+	all.Wait() // all three handlers ran while the first reply is still waiting
 	close(turn)
 	for _, want := range []int32{1, 3} {
 		if id, _ := receive(t, c); id != want {
@@ -160,7 +160,7 @@ func TestAnswersLeaveInRequestOrder(t *testing.T) {
 	}
 }
 
-// What is not served closes the connection, and the log says whose it was and why.
+// An unsupported request closes the connection, and the log names the client and the reason.
 func TestRefusals(t *testing.T) {
 	big := kmsg.NewPtrMetadataRequest()
 	for range 40_000 {
@@ -222,7 +222,7 @@ func TestNewTableRefuses(t *testing.T) {
 	}
 }
 
-// TestWithoutFrame: a reply that needs nothing of its request holds nothing of the listener's budget while it waits.
+// TestWithoutFrame checks that a reply marked WithoutFrame holds none of the listener's budget while it waits.
 func TestWithoutFrame(t *testing.T) {
 	held := make(chan int64, 1)
 	handle := func(frameless bool) Handler {

@@ -12,20 +12,21 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-// Strings of the protocol are UTF-8. Some clients send other bytes, and the codec passes them on as they came; here they
-// become what Kafka's broker would read (text.Decode), so that nobody behind this package meets a name that is no text.
-// Keys, values and headers of records, and what members of a group tell each other, are bytes and stay as they are.
+// Protocol strings are UTF-8. Some clients send invalid UTF-8, which the codec passes through. This file converts such
+// strings to the text that Kafka's broker would decode (text.Decode), so that other packages see only valid names.
+// Record keys, values and headers, and group member metadata, are byte arrays and stay unchanged.
 //
-// Such a client looks for its own bytes in the answer: franz-go takes a group's coordinator only from an answer that names the
-// group as it was asked for. So the answer to a request has them again.
+// Such a client looks for its original bytes in the response: franz-go accepts a group coordinator only if the response
+// names the group exactly as requested. The original bytes are therefore restored in the response.
 
-// errLongString says that a string has become longer than the protocol can write in an answer.
-var errLongString = errors.New("a string that is not UTF-8 is too long")
+// errLongString means that a string is too long for a response after invalid bytes were replaced.
+var errLongString = errors.New("string with invalid UTF-8 is too long")
 
-// spellings are the bytes that a client has sent for a text, in order; nil if all that it sent was text.
+// originalStrings maps a decoded string to the original bytes that the client sent for it, in order. It is nil if all
+// strings were valid UTF-8.
 type spellings map[string][]string
 
-// decodeStrings decodes every string of a request.
+// decodeStrings converts every string of a request to valid UTF-8.
 func decodeStrings(request kmsg.Request) (spelled spellings, err error) {
 	eachStringOf(request, func(s reflect.Value) {
 		was := s.String()
@@ -45,7 +46,8 @@ func decodeStrings(request kmsg.Request) (spelled spellings, err error) {
 	return spelled, err
 }
 
-// restore gives an answer the client's own bytes. Of several that became the same text each stands once, in order.
+// restore puts the client's original bytes back into a response. If several originals decoded to the same string, each
+// is used once, in order.
 func (spelled spellings) restore(response kmsg.Response) {
 	eachStringOf(response, func(s reflect.Value) {
 		text := s.String()
@@ -58,20 +60,20 @@ func (spelled spellings) restore(response kmsg.Response) {
 	})
 }
 
-// eachStringOf calls do for every string of a request or an answer.
+// eachStringOf calls do for every string of a request or response.
 func eachStringOf(message any, do func(s reflect.Value)) {
 	v := reflect.ValueOf(message).Elem()
 	stringsOf(v.Type()).each(v, do)
 }
 
-// stringPlan says where a struct has strings: which of its fields are or hold some.
+// stringPlan lists the fields of a struct that are or contain strings.
 type stringPlan []stringField
 
 type stringField struct {
 	index int
 	kind  reflect.Kind // String; Pointer and Slice, of strings or structs; Struct
 	text  bool         // the elements of a pointer or a slice are strings
-	inner stringPlan   // else what they hold
+	inner stringPlan   // otherwise, the plan for the elements
 }
 
 var stringPlans sync.Map // reflect.Type → stringPlan

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// eachString calls f for every string below v, however it is held.
+// eachString calls f for every string reachable from v.
 func eachString(v reflect.Value, f func(v reflect.Value)) {
 	switch v.Kind() {
 	case reflect.String:
@@ -34,7 +34,8 @@ func eachString(v reflect.Value, f func(v reflect.Value)) {
 	}
 }
 
-// TestStringsAreText: whatever a client sends, a string of any request is what Java reads.
+// TestStringsAreValidUTF8 checks that every string of every request decodes as it does in Java, whatever bytes the
+// client sends.
 func TestStringsAreText(t *testing.T) {
 	strings := 0
 	everyRequest(func(request kmsg.Request, version int16) {
@@ -69,7 +70,8 @@ func TestStringsAreText(t *testing.T) {
 	}
 }
 
-// TestTextOfARequest: what a request says in bytes that are no UTF-8, its client id included, and what stays as it came.
+// TestInvalidUTF8InRequest checks which fields with invalid UTF-8 are converted, including the client id, and which
+// stay unchanged.
 func TestTextOfARequest(t *testing.T) {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.SetVersion(5)
@@ -94,7 +96,7 @@ func TestTextOfARequest(t *testing.T) {
 	if g := described.Groups; g[0].Group != "\xd6\xd0\xb9\xfa" || g[1].Group != "other" || g[2].Group != g[0].Group {
 		t.Errorf("an answer names %+v", g)
 	}
-	// Three bytes for one: an answer that names it could not be written.
+	// Each invalid byte becomes three bytes, so the name would not fit in a response.
 	join.Group = strings.Repeat("\xff", 1<<15-1)
 	if _, _, err := decodeBody(h, join.AppendTo(nil)); !errors.Is(err, ErrMalformed) {
 		t.Errorf("a group that becomes too long: %v", err)

@@ -2,11 +2,11 @@ package kafka
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// FromEnd is what the subscription of a RocketMQ consumer has as its user data, if that begins at the end of partitions in which its group has
-// committed nothing. Kafka's consumers say nothing of the kind.
+// FromEnd is the subscription user data of a RocketMQ consumer that starts at the end of partitions without a committed
+// offset. Kafka consumers send no equivalent.
 const FromEnd = "from the end"
 
-// Subscribed are the topics that a member of a consumer group reads, by the metadata with which it joined, and whether it says [FromEnd].
+// Subscribed returns the topics in a group member's join metadata, and whether its user data is [FromEnd].
 func Subscribed(protocolType string, metadata []byte) (topics []string, fromEnd bool) {
 	var m kmsg.ConsumerMemberMetadata
 	if protocolType != "consumer" && protocolType != "" || len(metadata) == 0 || m.ReadFrom(metadata) != nil {
@@ -15,8 +15,8 @@ func Subscribed(protocolType string, metadata []byte) (topics []string, fromEnd 
 	return m.Topics, string(m.UserData) == FromEnd
 }
 
-// Assigned are the partitions of a member of a consumer group, by topic; false if its group shares out something else. A RocketMQ consumer that
-// consumes in order has those that it has locked.
+// Assigned returns a consumer group member's partitions by topic, or false if the group assigns something other than
+// partitions. For an orderly RocketMQ consumer, these are the partitions it has locked.
 func Assigned(protocolType string, assignment []byte) (partitions map[string][]int32, ok bool) {
 	var a kmsg.ConsumerMemberAssignment
 	if protocolType != "consumer" && protocolType != "" || len(assignment) == 0 || a.ReadFrom(assignment) != nil {
@@ -29,8 +29,8 @@ func Assigned(protocolType string, assignment []byte) (partitions map[string][]i
 	return partitions, true
 }
 
-// BeginsAt is where a group begins in a partition in which it has committed nothing: at its start; at its end, if its consumers say so and the
-// partition has lost its first records already.
+// InitialOffset returns the offset at which a group starts in a partition without a committed offset. That is the log
+// start offset, or the end offset if fromEnd is set and the partition's first records have already been deleted.
 func BeginsAt(start, end int64, fromEnd bool) int64 {
 	if fromEnd && start > 0 {
 		return end

@@ -7,18 +7,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// API is one row of the table: a key, the versions served, and who serves them.
+// API is one row of the table: an API key, its supported versions, and its handler.
 type API struct {
 	Key      kmsg.Key
 	Min, Max int16 // versions that the handler understands
 	Handle   Handler
-	// ReuseRequest says that a request's memory is used again when its reply is encoded: of strings and bytes of the request the handler
-	// keeps copies, or what holds Request.Memory.
+	// ReuseRequest allows the request's memory to be reused once the reply is encoded. The handler must copy any
+	// strings and bytes that it keeps, or hold a reference to Request.Memory.
 	ReuseRequest bool
-	Note         string // for docs/compatibility.md: what a reader should know of our behaviour
+	Note         string // behaviour note for docs/compatibility.md
 }
 
-// firstFlexible is the first version with tagged fields, or one above Max (KIP-482).
+// firstFlexible returns the first version with tagged fields, or Max+1 if there is none (KIP-482).
 func (a API) firstFlexible() int16 {
 	request := kmsg.RequestForKey(int16(a.Key))
 	for v := a.Min; v <= a.Max; v++ {
@@ -29,13 +29,14 @@ func (a API) firstFlexible() int16 {
 	return a.Max + 1
 }
 
-// Table says which requests are served. What is not in it does not exist for a client.
+// Table lists the supported APIs. Any other API is neither advertised nor served.
 type Table struct {
-	rows  []API // by key
+	rows  []API // sorted by key
 	byKey map[int16]*API
 }
 
-// NewTable checks the rows: known keys, versions that the codec has, no key twice, ApiVersions among them.
+// NewTable validates the rows: keys must be known and unique, the codec must support the versions, and ApiVersions must
+// be present.
 func NewTable(rows []API) (*Table, error) {
 	t := &Table{rows: slices.Clone(rows), byKey: map[int16]*API{}}
 	slices.SortFunc(t.rows, func(a, b API) int { return int(a.Key) - int(b.Key) })
@@ -46,16 +47,16 @@ func NewTable(rows []API) (*Table, error) {
 		case request == nil:
 			return nil, fmt.Errorf("kafka: no codec for key %d", row.Key)
 		case row.Min < 0 || row.Max < row.Min || row.Max > request.MaxVersion():
-			return nil, fmt.Errorf("kafka: %s cannot be served in versions %d to %d", row.Key.Name(), row.Min, row.Max)
+			return nil, fmt.Errorf("kafka: %s: invalid version range %d to %d", row.Key.Name(), row.Min, row.Max)
 		case row.Handle == nil:
 			return nil, fmt.Errorf("kafka: %s has no handler", row.Key.Name())
 		case t.byKey[int16(row.Key)] != nil:
-			return nil, fmt.Errorf("kafka: %s is there twice", row.Key.Name())
+			return nil, fmt.Errorf("kafka: duplicate API %s", row.Key.Name())
 		}
 		t.byKey[int16(row.Key)] = row
 	}
 	if t.byKey[int16(kmsg.ApiVersions)] == nil {
-		return nil, fmt.Errorf("kafka: a table without ApiVersions serves no client")
+		return nil, fmt.Errorf("kafka: table must include ApiVersions")
 	}
 	return t, nil
 }

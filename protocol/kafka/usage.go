@@ -7,30 +7,30 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// usage counts which versions of which requests the clients' software sends, so that whoever runs a cluster knows what an
-// upgrade would break. Software is what clients call themselves (KIP-511), which anybody can make up, so only the first
-// maxSoftware names are told apart.
+// usage counts requests by client software, API and version, so that operators can tell which clients an upgrade would
+// break. Clients report their own software name (KIP-511) and can send anything, so only the first maxSoftware names
+// get their own label.
 type usage struct {
 	requests *metrics.CounterFamily
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	software map[software]bool
 }
 
 const (
 	maxSoftware      = 100
-	maxSoftwareBytes = 64 // of a name or a version; longer ones are not told apart
+	maxSoftwareBytes = 64 // per name or version; longer ones are counted as "other"
 )
 
-// software is what a client called itself; empty if it did not.
+// software is the name and version that a client reported; empty if it reported none.
 type software struct{ name, version string }
 
 func newUsage(r *metrics.Registry) *usage {
 	return &usage{software: map[software]bool{}, requests: r.Counters("duolog_kafka_client_requests_total",
-		"Kafka requests by the client's software, as it calls itself, and by API and version.", "software", "software_version", "api", "api_version")}
+		"Kafka requests by self-reported client software, API and version.", "software", "software_version", "api", "api_version")}
 }
 
-// admit returns the software under whose name a client is counted.
+// admit returns the software labels under which a client is counted.
 func (u *usage) admit(s software) software {
 	if s.name == "" {
 		return software{"unknown", ""}
@@ -47,7 +47,7 @@ func (u *usage) admit(s software) software {
 	return s
 }
 
-// used is what one connection counts with. It is owned by the connection's reading goroutine.
+// connUsage caches the counters of one connection. Only the connection's reader goroutine accesses it.
 type used struct {
 	by       software
 	counters map[usedKey]metrics.Counter

@@ -11,7 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// Requests are counted under the software that the connection has named last, of which not too many are told apart.
+// Requests are counted under the software that the connection last reported, and the number of distinct labels is
+// limited.
 func TestUsage(t *testing.T) {
 	registry := metrics.New()
 	u := newUsage(registry)

@@ -1,29 +1,30 @@
-// Package peer connects the nodes of a cluster with each other: messages of replicated logs, which nobody answers, and
-// requests, which somebody does. It does not know what either means.
+// Package peer is the transport between the nodes of a cluster. It carries one-way messages for replicated logs, and
+// requests with responses. Both are opaque to it.
 //
 // # Lifecycle
 //
-// Every node has one [Mesh]. [Mesh.Serve] handles the connections that others open to it; to each other node it opens two
-// of its own, on the first use: a fast one for what is small and urgent, and one for bulk, so that a megabyte of log holds
-// up no heartbeat. They are opened again whenever they break, for as long as there is something to say.
+// Every node has one [Mesh]. [Mesh.Serve] handles inbound connections. On first use, the mesh opens two connections to
+// each other node: a fast one for small, urgent traffic and one for bulk traffic, so that a megabyte of log entries
+// does not delay a heartbeat. Broken connections are reopened as long as there is something to send.
 //
 //	mesh := peer.New(peer.Config{Address: addressOf, Deliver: step, Identity: peer.Identity{Cluster: "x", Node: 1}})
 //	mesh.Handle(echo, func(ctx context.Context, from peer.Identity, body []byte) ([]byte, error) { return body, nil })
 //	go listener.Serve(mesh.Serve)
-//	mesh.Send(2, log, false, message, nil)        // never blocks; false if there was no room
-//	answer, err := mesh.Call(ctx, 2, echo, false, body)
+//	mesh.Send(2, log, false, message, nil)        // never blocks; false if the queue is full
+//	response, err := mesh.Call(ctx, 2, echo, false, body)
 //	mesh.Close()
 //
-// # Who talks to whom
+// # Handshake
 //
-// A connection begins with both sides saying who they are: cluster, node, data directory. Nodes of two clusters refuse each
-// other with a sentence that names both. A node that belongs to no cluster yet may only use the service [Introductions],
-// by which it gets to belong to one. When a node's own identity changes, its connections begin anew.
+// A connection starts with both sides sending their identity: cluster id, node id and data directory id. Nodes of
+// different clusters reject each other with an error that names both clusters. A node that has not joined a cluster may
+// use only the [JoinService], through which it joins. When a node's identity changes, its connections are
+// re-established.
 //
-// With [TLS], they show each other certificates before that.
+// With [TLS], both sides verify certificates before the handshake.
 //
-// # Bounds
+// # Limits
 //
-// What waits for a slow or dead node is bounded in bytes and then dropped or refused; nobody waits for it. A connection
-// that is silent although it was asked for a sign of life is given up. See [Options].
+// The send queue for a slow or dead node is limited in bytes. Beyond the limit, messages are dropped and requests fail;
+// senders never block. A connection that does not respond to pings is closed. See [Options].
 package peer

@@ -7,63 +7,63 @@ import (
 	"time"
 )
 
-// Every frame is a length of four bytes, big-endian, and so many bytes, the first of which says what it is. Numbers are
-// little-endian. See docs/format/peer.md.
+// A frame is a four-byte big-endian length followed by that many bytes, the first of which is the frame type. All other
+// numbers are little-endian. See docs/format/peer.md.
 const (
 	frameHello   = 1 // opens a connection
-	frameWelcome = 2 // answers it
-	frameMessage = 3 // of a log
+	frameWelcome = 2 // response to a hello
+	frameMessage = 3 // message of a replicated log
 	frameRequest = 4
 	frameAnswer  = 5
 	framePing    = 6
 	framePong    = 7
 )
 
-// The versions of this protocol that this program speaks.
+// The supported versions of the peer protocol.
 const (
 	oldestVersion = 1
 	newestVersion = 1
 )
 
-// magic begins a hello, so that a stranger's first bytes are told from it.
+// magic starts a hello and distinguishes it from the first bytes of other protocols.
 const magic = "duolog peer"
 
 const (
 	lengthBytes  = 4
 	messageHead  = 1 + 16         // kind, log
-	requestHead  = 1 + 1 + 8 + 4  // kind, service, number, time-out in ms
+	requestHead  = 1 + 1 + 8 + 4  // kind, service, number, timeout in ms
 	answerHead   = 1 + 1 + 8      // kind, outcome, number
-	identityHead = 4 + 16 + 1     // node, directory, length of the cluster's id
-	maxHello     = 1024           // of a hello or a welcome
-	maxSentence  = 500            // of what an answer says in words
-	maxTimeout   = 24 * time.Hour // of a request
+	identityHead = 4 + 16 + 1     // node, directory, length of the cluster id
+	maxHello     = 1024           // maximum size of a hello or welcome
+	maxSentence  = 500            // maximum length of an error message
+	maxTimeout   = 24 * time.Hour // maximum request timeout
 )
 
 // Outcomes of a request.
 const (
 	outcomeDone   = 0
-	outcomeFailed = 1 // a sentence follows
+	outcomeFailed = 1 // an error message follows
 	outcomeBusy   = 2
 )
 
-// ErrBadFrame says that a frame is none of this protocol.
-var ErrBadFrame = errors.New("the frame is none that nodes exchange")
+// ErrBadFrame means that a frame is not valid in the peer protocol.
+var ErrBadFrame = errors.New("invalid peer frame")
 
-// Identity is who a node is.
+// Identity identifies a node.
 type Identity struct {
-	Cluster   string // id; "" while the node belongs to none
+	Cluster   string // cluster id; empty until the node has joined a cluster
 	Node      int32
 	Directory [16]byte // id of its data directory
 }
 
-// hello is what the side that connects says first.
+// hello is the first frame sent by the connecting side.
 type hello struct {
 	oldest, newest byte
 	who            Identity
-	wanted         int32 // the node that it means to reach
+	wanted         int32 // id of the node that the sender expects to reach
 }
 
-// welcome answers a hello. A refusal says why there will be no conversation.
+// welcome is the response to a hello. A non-empty rejection gives the reason why the connection is rejected.
 type welcome struct {
 	version byte
 	who     Identity
@@ -87,14 +87,14 @@ func (h *hello) encode() []byte {
 func decodeHello(b []byte) (h hello, err error) {
 	const head = 1 + len(magic) + 2 + 4
 	if len(b) < head || len(b) > maxHello || b[0] != frameHello || string(b[1:1+len(magic)]) != magic {
-		return h, fmt.Errorf("%w: it opens no connection between nodes", ErrBadFrame)
+		return h, fmt.Errorf("%w: expected a hello", ErrBadFrame)
 	}
 	at := 1 + len(magic)
 	h.oldest, h.newest = b[at], b[at+1]
 	h.wanted = int32(binary.LittleEndian.Uint32(b[at+2:]))
 	rest, err := decodeIdentity(b[head:], &h.who)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%w: %d bytes too many", ErrBadFrame, len(rest))
+		err = fmt.Errorf("%w: %d trailing bytes", ErrBadFrame, len(rest))
 	}
 	return h, err
 }
@@ -106,7 +106,7 @@ func (w *welcome) encode() []byte {
 
 func decodeWelcome(b []byte) (w welcome, err error) {
 	if len(b) < 2 || len(b) > maxHello || b[0] != frameWelcome {
-		return w, fmt.Errorf("%w: it is no welcome", ErrBadFrame)
+		return w, fmt.Errorf("%w: expected a welcome", ErrBadFrame)
 	}
 	w.version = b[1]
 	rest, err := decodeIdentity(b[2:], &w.who)
@@ -114,10 +114,10 @@ func decodeWelcome(b []byte) (w welcome, err error) {
 	return w, err
 }
 
-// decodeIdentity returns what follows it.
+// decodeIdentity decodes an identity into i and returns the remaining bytes.
 func decodeIdentity(b []byte, i *Identity) (rest []byte, err error) {
 	if len(b) < identityHead || len(b) < identityHead+int(b[identityHead-1]) {
-		return nil, fmt.Errorf("%w: it ends before it says who speaks", ErrBadFrame)
+		return nil, fmt.Errorf("%w: truncated node identity", ErrBadFrame)
 	}
 	i.Node = int32(binary.LittleEndian.Uint32(b))
 	copy(i.Directory[:], b[4:])
@@ -126,12 +126,12 @@ func decodeIdentity(b []byte, i *Identity) (rest []byte, err error) {
 	return b[end:], nil
 }
 
-// request is a frame that wants an answer.
+// request is a frame that expects a response.
 type request struct {
 	service Service
 	number  uint64
 	timeout time.Duration
-	body    []byte // shares the frame
+	body    []byte // aliases the frame
 }
 
 func (r *request) head() []byte {
@@ -142,7 +142,7 @@ func (r *request) head() []byte {
 
 func decodeRequest(b []byte) (r request, err error) {
 	if len(b) < requestHead || b[0] != frameRequest {
-		return r, fmt.Errorf("%w: %d bytes are no request", ErrBadFrame, len(b))
+		return r, fmt.Errorf("%w: malformed request of %d bytes", ErrBadFrame, len(b))
 	}
 	millis := binary.LittleEndian.Uint32(b[10:])
 	r = request{
@@ -152,11 +152,11 @@ func decodeRequest(b []byte) (r request, err error) {
 	return r, nil
 }
 
-// answer is the outcome of a request: a body, or a sentence.
+// response is the outcome of a request: a body or an error message.
 type answer struct {
 	outcome byte
 	number  uint64
-	body    []byte // shares the frame
+	body    []byte // aliases the frame
 }
 
 func (a *answer) head() []byte {
@@ -166,22 +166,22 @@ func (a *answer) head() []byte {
 
 func decodeAnswer(b []byte) (a answer, err error) {
 	if len(b) < answerHead || b[0] != frameAnswer || b[1] > outcomeBusy {
-		return a, fmt.Errorf("%w: %d bytes are no answer", ErrBadFrame, len(b))
+		return a, fmt.Errorf("%w: malformed response of %d bytes", ErrBadFrame, len(b))
 	}
 	return answer{outcome: b[1], number: binary.LittleEndian.Uint64(b[2:]), body: b[answerHead:]}, nil
 }
 
-// messageFrameHead begins a message of a log.
+// messageFrameHead returns the header of a message frame for a log.
 func messageFrameHead(log [16]byte) []byte { return append([]byte{frameMessage}, log[:]...) }
 
-// decodeMessage returns the log and what is for it.
+// decodeMessage returns the log id and the payload of a message frame.
 func decodeMessage(b []byte) (log [16]byte, message []byte, err error) {
 	if len(b) < messageHead || b[0] != frameMessage {
-		return log, nil, fmt.Errorf("%w: %d bytes are no message", ErrBadFrame, len(b))
+		return log, nil, fmt.Errorf("%w: malformed message of %d bytes", ErrBadFrame, len(b))
 	}
 	copy(log[:], b[1:])
 	return log, b[messageHead:], nil
 }
 
-// clip shortens a sentence to what a frame may carry.
+// clip truncates an error message to maxErrorBytes.
 func clip(s string) string { return s[:min(len(s), maxSentence)] }

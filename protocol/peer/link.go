@@ -17,36 +17,36 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 )
 
-// A link is a connection to one node, opened again whenever it breaks. Its goroutine is run.
+// A link is an outbound connection to one node. Its goroutine, run, reconnects whenever the connection breaks.
 type link struct {
 	m   *Mesh
 	key linkKey
-	max int64 // bytes that may wait
+	max int64 // maximum queued bytes
 
-	wake notify.Signal // something waits
+	wake notify.Signal // signaled when a frame is queued
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	queue  []outgoing
 	bytes  int64
 	calls  map[uint64]*call
-	number uint64   // of the last call
-	conn   net.Conn // nil while there is none
-	down   error    // why the last attempt to connect failed; nothing is queued then
-	why    string   // the same, as the log tells it
+	number uint64   // number of the last call
+	conn   net.Conn // nil while disconnected
+	down   error    // error of the last connection attempt; nothing is queued while it is set
+	why    string   // down, as last logged
 }
 
-// outgoing is a frame that waits.
+// outgoing is a queued frame.
 type outgoing struct {
-	frame [][]byte // without its length
+	frame [][]byte // without the length prefix
 	size  int64
 	call  *call  // nil for a message
-	sent  func() // called when it was written, if not nil
+	sent  func() // if not nil, called after the frame is written
 }
 
-// call is a request that waits for its answer.
+// call is a request that is waiting for its response.
 type call struct {
-	done chan struct{} // closed when the rest is set
-	sent bool          // guarded by the link's mu: it may have reached the node
+	done chan struct{} // closed when body and err are set
+	sent bool          // the request may have reached the node; guarded by the link's mu
 	body []byte
 	err  error
 }
@@ -66,14 +66,14 @@ func (l *link) send(f outgoing) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wake.Notify() // also while the node is out of reach: somebody wants it
+	l.wake.Notify() // even while the node is unreachable, to trigger a reconnect
 	if l.down != nil {
 		l.m.count.dropped.Inc()
 		return l.down
 	}
 	if l.bytes+f.size > l.max && len(l.queue) > 0 {
 		l.m.count.dropped.Inc()
-		return fmt.Errorf("%w: %d bytes wait for it already", ErrUnreachable, l.bytes)
+		return fmt.Errorf("%w: send queue full (%d bytes)", ErrUnreachable, l.bytes)
 	}
 	l.m.count.messages.Inc()
 	l.queue = append(l.queue, f)
@@ -81,7 +81,7 @@ func (l *link) send(f outgoing) error {
 	return nil
 }
 
-// call sends a request and waits for its answer.
+// call sends a request and waits for its response.
 func (l *link) call(ctx context.Context, s Service, body []byte) ([]byte, error) {
 	r := request{service: s, timeout: maxTimeout}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -110,12 +110,12 @@ func (l *link) call(ctx context.Context, s Service, body []byte) ([]byte, error)
 	}
 }
 
-// run opens the connection when something waits, and again when it broke: what is urgent between nodes is a vote, which
-// would be lost if the connection had to be opened for it.
+// run connects when a frame is queued, and reconnects eagerly when an established connection breaks. Votes are urgent
+// and would be lost if the connection had to be opened first.
 func (l *link) run() {
 	defer l.fail(ErrClosed)
 	pause := time.Duration(0)
-	stood, gone := false, false // the connection once did; its end was told
+	stood, gone := false, false // a connection has been established; the node's exit has been reported
 	for {
 		select {
 		case <-l.wake:
@@ -147,24 +147,25 @@ func (l *link) run() {
 	}
 }
 
-// ended says that an address could not be reached because no process listens there, or because its name is gone with its machine. Where a
-// proxy stands before it, the proxy takes the connection and closes it without a word. A network that is silent tells nothing.
+// isProcessGone reports whether err shows that no process listens at the address, or that the host name was removed
+// with its machine. A proxy in front of a dead process accepts the connection and closes it without sending anything. A
+// timeout is no evidence either way.
 func ended(err error) bool {
 	var name *net.DNSError
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) ||
 		errors.As(err, &name) && name.IsNotFound
 }
 
-// ownPort is this side of a connection in the text of an error: another one each time, and of no use.
+// ownPort matches the local address in an error text. It differs on every attempt and is useless in the log.
 var ownPort = regexp.MustCompile(`\S+->`)
 
-// fail drops what waits, and says why nothing can be sent until the next connection stands.
+// fail drops the queued frames and fails pending calls. Sends return err until the next connection is established.
 func (l *link) fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	why := ownPort.ReplaceAllString(err.Error(), "")
 	if changed := l.down == nil || l.why != why; changed && !l.key.bulk && l.m.ctx.Err() == nil {
-		l.m.cfg.Logger.Info("no connection to a node", "node", l.key.node, "err", why)
+		l.m.cfg.Logger.Info("peer unreachable", "node", l.key.node, "err", why)
 	}
 	l.why = why
 	l.conn, l.down = nil, err
@@ -179,16 +180,16 @@ func (l *link) fail(err error) {
 	}
 }
 
-// hangUp breaks the connection.
+// disconnect closes the current connection.
 func (l *link) hangUp() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil {
-		_ = l.conn.Close() // its reader finds out
+		_ = l.conn.Close() // the reader sees the error
 	}
 }
 
-// open connects and exchanges names.
+// open connects and performs the handshake.
 func (l *link) open() (net.Conn, error) {
 	address, err := l.m.cfg.Address(l.key.node)
 	if err != nil {
@@ -210,8 +211,8 @@ func (l *link) open() (net.Conn, error) {
 	l.mu.Lock()
 	l.conn, l.down = conn, nil
 	l.mu.Unlock()
-	// Asked without the link's lock: SetIdentity hangs up while it holds the mesh's.
-	if self != l.m.Identity() || l.m.ctx.Err() != nil { // that changed meanwhile, and hangUp did not see this connection
+	// Checked without the link's lock, because SetIdentity disconnects while it holds the mesh's lock.
+	if self != l.m.Identity() || l.m.ctx.Err() != nil { // changed meanwhile, and disconnect did not see this connection
 		_ = conn.Close()
 	}
 	return conn, nil
@@ -225,12 +226,12 @@ func (l *link) introduce(conn net.Conn, self Identity) error {
 	case w.refusal != "":
 		return &RefusedError{Node: w.who.Node, Sentence: w.refusal}
 	case w.who.Node != l.key.node:
-		return fmt.Errorf("node %d answers there", w.who.Node)
+		return fmt.Errorf("address belongs to node %d", w.who.Node)
 	}
 	return nil
 }
 
-// greet says hello on a new connection, and reads the welcome.
+// exchangeHello sends a hello on a new connection and reads the welcome.
 func greet(conn net.Conn, h hello, timeout time.Duration) (welcome, error) {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return welcome{}, err
@@ -240,26 +241,26 @@ func greet(conn net.Conn, h hello, timeout time.Duration) (welcome, error) {
 	}
 	b, err := readFrame(conn, maxHello)
 	if err != nil {
-		return welcome{}, fmt.Errorf("no welcome: %w", explain(err))
+		return welcome{}, fmt.Errorf("handshake failed: %w", explain(err))
 	}
 	return decodeWelcome(b)
 }
 
-// converse writes what waits and reads answers until the connection breaks.
+// serve writes queued frames and reads responses until the connection breaks.
 func (l *link) converse(conn net.Conn) error {
 	broken := make(chan struct{})
 	written := make(chan error, 1)
 	go func() { written <- l.write(conn, broken) }()
 	err := l.read(conn)
 	close(broken)
-	_ = conn.Close() // ends the writer
+	_ = conn.Close() // stops the writer
 	if wrote := <-written; wrote != nil && errors.Is(err, net.ErrClosed) {
 		return wrote
 	}
 	return err
 }
 
-// write sends what waits, and a ping now and then, until broken closes.
+// write sends queued frames and periodic pings until broken is closed.
 func (l *link) write(conn net.Conn, broken <-chan struct{}) error {
 	ping := time.NewTicker(l.m.opts.PingInterval)
 	defer ping.Stop()
@@ -276,7 +277,7 @@ func (l *link) write(conn net.Conn, broken <-chan struct{}) error {
 			}
 		}
 		if err := writeFrames(conn, frames, l.m.opts.Silence); err != nil {
-			_ = conn.Close() // ends the reader
+			_ = conn.Close() // stops the reader
 			return err
 		}
 		for _, f := range frames {
@@ -301,7 +302,7 @@ func (l *link) take() []outgoing {
 	return frames
 }
 
-// read takes answers and signs of life.
+// read processes responses and pongs.
 func (l *link) read(conn net.Conn) error {
 	in := bufio.NewReaderSize(conn, 16<<10)
 	for {
@@ -323,7 +324,7 @@ func (l *link) read(conn net.Conn) error {
 	}
 }
 
-// settle gives an answer to who waits for it; nobody may.
+// complete delivers a response to its call, if the caller is still waiting.
 func (l *link) settle(a *answer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -343,7 +344,7 @@ func (l *link) settle(a *answer) {
 	close(c.done)
 }
 
-// readFrame reads one frame. A long one is read in steps, so that a length alone costs no memory.
+// readFrame reads one frame. The buffer grows as data arrives, so a large length prefix alone allocates little.
 func readFrame(r io.Reader, limit int) ([]byte, error) {
 	var length [lengthBytes]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {
@@ -351,7 +352,7 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 	}
 	size := int64(binary.BigEndian.Uint32(length[:]))
 	if size > int64(limit) {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrBadFrame, size, limit)
+		return nil, fmt.Errorf("%w: size %d exceeds limit %d", ErrBadFrame, size, limit)
 	}
 	const step = 64 << 10
 	b := make([]byte, 0, min(size, step))
@@ -367,10 +368,10 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 	return b, nil
 }
 
-// writeStep is how much is written within one time-out.
+// writeStep is the number of bytes written under one write deadline.
 const writeStep = 1 << 20
 
-// writeFrames writes frames with their lengths, straight from where their pieces lie, unless they are to be encrypted.
+// writeFrames writes length-prefixed frames. The buffers are not copied unless the connection uses TLS.
 func writeFrames(conn net.Conn, frames []outgoing, timeout time.Duration) error {
 	var step net.Buffers
 	size := 0
@@ -406,7 +407,7 @@ func writeFrames(conn net.Conn, frames []outgoing, timeout time.Duration) error 
 	return flush()
 }
 
-// frameLength is what stands before a frame.
+// frameLength returns the length prefix of a frame.
 func frameLength(pieces [][]byte) []byte {
 	length := 0
 	for _, piece := range pieces {

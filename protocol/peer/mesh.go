@@ -15,37 +15,37 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Service says what a request is about. Its numbers are the business of who handles them.
+// Service identifies the handler of a request. Users of the package assign the numbers.
 type Service uint8
 
-// Introductions is the one service that a node of no cluster may use.
+// JoinService is the only service available to a node that has not joined a cluster.
 const Introductions Service = 0
 
-// Handler answers a request. The body is its own; an error reaches the caller as a [RemoteError]. The context ends with
-// the caller's patience, or with the connection.
+// Handler handles a request and owns body. An error reaches the caller as a [RemoteError]. The context is canceled when
+// the caller's timeout expires or the connection closes.
 type Handler func(ctx context.Context, from Identity, body []byte) ([]byte, error)
 
-// Errors of Call, besides those of its context.
+// Errors returned by Call, in addition to context errors.
 var (
-	// ErrUnreachable says that the request did not leave this node.
-	ErrUnreachable = errors.New("the node can't be reached")
-	// ErrNoAnswer says that the connection broke, or that the node gave up, after the request may have been received.
-	ErrNoAnswer = errors.New("the node did not answer")
-	// ErrBusy says that the node works on as many requests as it may. It did not begin with this one.
-	ErrBusy = errors.New("the node has too many requests")
-	// ErrClosed says that the mesh is closed.
-	ErrClosed = errors.New("the connections between the nodes are closed")
+	// ErrUnreachable means that the request was not sent.
+	ErrUnreachable = errors.New("node unreachable")
+	// ErrNoResponse means that the connection broke or the call timed out, and the node may have received the request.
+	ErrNoAnswer = errors.New("no response from node")
+	// ErrBusy means that the node is at its limit of concurrent requests and did not start this one.
+	ErrBusy = errors.New("too many concurrent requests on node")
+	// ErrClosed means that the mesh is closed.
+	ErrClosed = errors.New("peer transport closed")
 )
 
-// RefusedError says why a node takes no connection from this one.
+// RejectedError reports why another node rejected a connection from this node.
 type RefusedError struct {
-	Node     int32 // that refuses
+	Node     int32 // the rejecting node
 	Sentence string
 }
 
 func (e *RefusedError) Error() string { return e.Sentence }
 
-// RemoteError is what a node's handler said.
+// RemoteError is an error returned by another node's handler.
 type RemoteError struct {
 	Node     int32
 	Sentence string
@@ -53,21 +53,21 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string { return fmt.Sprintf("node %d: %s", e.Node, e.Sentence) }
 
-// Config says how a node talks to the others.
+// Config configures a Mesh.
 type Config struct {
 	Identity Identity
-	// Address tells where a node is reached, each time that a connection is opened.
+	// Address resolves the address of a node. It is called for every connection attempt.
 	Address func(node int32) (string, error)
 	// Dial connects to an address. Default TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// TLS, if set, secures the connections that are opened. Those of others come by its Listener.
+	// TLS, if set, secures outbound connections. Inbound connections are secured by its Listener.
 	TLS *TLS
-	// Deliver takes a message of a log; it must not block, and holds the memory where it keeps the message. It is only given
-	// messages of nodes of this node's cluster.
+	// Deliver receives a log message. It must not block, and must hold a reference to the memory block if it retains
+	// the message. It receives only messages from nodes of the same cluster.
 	Deliver func(from Identity, log [16]byte, message []byte, where *memory.Block)
-	// Accept, if set, may refuse a node of this cluster, or of none, with a sentence.
+	// Accept, if set, can reject a node of this cluster, or a node without a cluster, by returning an error.
 	Accept func(Identity) error
-	// Gone, if set, is told of a node that was connected and whose process has ended. It must not block.
+	// Gone, if set, is called when the process of a previously connected node has exited. It must not block.
 	Gone    func(node int32)
 	Options Options
 	Logger  *slog.Logger      // default slog.Default
@@ -83,13 +83,13 @@ type Mesh struct {
 
 	ctx     context.Context
 	stop    context.CancelFunc
-	running sync.WaitGroup // links, and requests that are worked on
+	running sync.WaitGroup // links and running request handlers
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	self   Identity
 	links  map[linkKey]*link
 	served map[*wire.Conn]struct{}
-	told   map[string]time.Time // why connections were refused, and when the log got that
+	told   map[string]time.Time // when each rejection reason was last logged
 }
 
 type linkKey struct {
@@ -116,17 +116,17 @@ func New(cfg Config) *Mesh {
 	return m
 }
 
-// Handle sets who answers the requests of a service.
+// Handle registers the handler of a service.
 func (m *Mesh) Handle(s Service, h Handler) { m.handlers[s].Store(&h) }
 
-// Identity is what this node says of itself.
+// Identity returns this node's identity.
 func (m *Mesh) Identity() Identity {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.self
 }
 
-// SetIdentity changes it. All connections are closed and begin anew.
+// SetIdentity changes this node's identity. All connections are closed and re-established.
 func (m *Mesh) SetIdentity(i Identity) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,19 +142,20 @@ func (m *Mesh) SetIdentity(i Identity) {
 	}
 }
 
-// errNewIdentity ends connections quietly.
-var errNewIdentity = fmt.Errorf("%w: the node has a new identity", wire.ErrClosed)
+// errNewIdentity closes connections without a log message.
+var errNewIdentity = fmt.Errorf("%w: node identity changed", wire.ErrClosed)
 
-// Send hands over a message for a log, as pieces that must not change any more. It never blocks: false says that the message
-// was dropped, because the node is not in reach or slow. What was taken may be lost too. Messages of one node and one bulk
-// keep their order. Sent, if it is not nil, is called when the message was written and nobody looks at the pieces any more; of what is lost
-// nothing is heard.
+// Send queues a message for a log; pieces must not be modified afterwards. Send never blocks. It returns false if the
+// message was dropped because the node is unreachable or slow. A queued message can also be lost. Messages with the
+// same node and bulk flag keep their order. If sent is not nil, it is called once the message is written and pieces is
+// no longer referenced; it is not called for lost messages.
 func (m *Mesh) Send(node int32, log [16]byte, bulk bool, pieces [][]byte, sent func()) bool {
 	l := m.link(node, bulk)
 	return l != nil && l.send(outgoing{frame: append([][]byte{messageFrameHead(log)}, pieces...), sent: sent}) == nil
 }
 
-// Call sends a request and waits for the answer. Bulk keeps it, and its answer, apart from what is urgent.
+// Call sends a request and waits for the response. With bulk, both use the bulk connection and do not delay urgent
+// traffic.
 func (m *Mesh) Call(ctx context.Context, node int32, s Service, bulk bool, body []byte) ([]byte, error) {
 	l := m.link(node, bulk)
 	if l == nil {
@@ -163,8 +164,8 @@ func (m *Mesh) Call(ctx context.Context, node int32, s Service, bulk bool, body 
 	return l.call(ctx, s, body)
 }
 
-// Reached says why a node could not be reached the last time that this one tried, nil if it was, or if that is not known yet. Who asks has
-// it tried again.
+// ConnError returns the error of the last attempt to connect to a node, or nil if it succeeded or none has finished
+// yet. It also triggers a new attempt.
 func (m *Mesh) Reached(node int32) error {
 	l := m.link(node, false)
 	if l == nil {
@@ -193,14 +194,14 @@ func (m *Mesh) link(node int32, bulk bool) *link {
 	return l
 }
 
-// gone passes on that a node's process has ended.
+// gone reports to Config.Gone that a node's process has exited.
 func (m *Mesh) gone(key linkKey) {
 	if m.cfg.Gone != nil && !key.bulk {
 		m.cfg.Gone(key.node)
 	}
 }
 
-// goes runs f on a goroutine that Close waits for; false after Close.
+// spawn runs f on a goroutine that Close waits for. It returns false after Close.
 func (m *Mesh) goes(f func()) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -211,8 +212,8 @@ func (m *Mesh) goes(f func()) bool {
 	return true
 }
 
-// Close ends all connections that this node has opened and fails its calls. Those of other nodes end with their
-// listener, which is to be closed before.
+// Close closes all outbound connections and fails pending calls. Inbound connections are closed by their listener,
+// which must be closed first.
 func (m *Mesh) Close() {
 	m.mu.Lock()
 	m.stop()
@@ -223,16 +224,16 @@ func (m *Mesh) Close() {
 	m.running.Wait()
 }
 
-// counters are what a mesh counts.
+// counters are the metrics of a mesh.
 type counters struct {
 	messages, dropped, calls, broken metrics.Counter
 }
 
 func newCounters(r *metrics.Registry) counters {
 	return counters{
-		messages: r.Counter("duolog_peer_messages_total", "Messages of replicated logs that were handed to a connection."),
-		dropped:  r.Counter("duolog_peer_dropped_messages_total", "Messages of replicated logs for which there was no connection or no room."),
+		messages: r.Counter("duolog_peer_messages_total", "Replicated log messages queued for sending."),
+		dropped:  r.Counter("duolog_peer_dropped_messages_total", "Replicated log messages dropped because the peer was unreachable or the send queue was full."),
 		calls:    r.Counter("duolog_peer_requests_total", "Requests to other nodes."),
-		broken:   r.Counter("duolog_peer_broken_connections_total", "Connections to other nodes that ended or could not be opened."),
+		broken:   r.Counter("duolog_peer_broken_connections_total", "Connections to other nodes that broke or could not be opened."),
 	}
 }

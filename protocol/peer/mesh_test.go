@@ -20,7 +20,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// member is a node of a test.
+// member is a test node.
 type member struct {
 	*Mesh
 	listener *wire.Listener
@@ -29,11 +29,11 @@ type member struct {
 	log      *logtext.Text
 }
 
-// book has the addresses of all nodes.
+// addressBook holds the addresses of all nodes.
 type book struct {
 	mu    sync.Mutex
 	pages map[int32]string
-	tls   map[int32]*TLS // of the nodes that have it
+	tls   map[int32]*TLS // only for nodes that use TLS
 }
 
 func (b *book) address(node int32) (string, error) {
@@ -60,7 +60,7 @@ func (b *book) join(t *testing.T, who Identity, o Options) *member {
 	t.Helper()
 	m := &member{got: make(chan string, 1000), gone: make(chan int32, 1000), log: &logtext.Text{}}
 	logger := slog.New(slog.NewTextHandler(m.log, nil))
-	o.DialTimeout = cmp.Or(o.DialTimeout, time.Minute) // a busy machine is no failure: a connection that is given up loses messages
+	o.DialTimeout = cmp.Or(o.DialTimeout, time.Minute) // tolerate a busy machine: a timed-out connection loses messages
 	o.Silence = cmp.Or(o.Silence, time.Minute)
 	m.Mesh = New(Config{
 		Identity: who, Address: b.address, Options: o, Logger: logger, TLS: b.tls[who.Node],
@@ -87,19 +87,20 @@ func (b *book) join(t *testing.T, who Identity, o Options) *member {
 		t.Fatal(err)
 	}
 	b.note(who.Node, m.listener.Addr().String())
-	go func() { _ = m.listener.Serve(m.Serve) }() // ends with stop
+	go func() { _ = m.listener.Serve(m.Serve) }() // returns on stop
 	t.Cleanup(m.stop)
 	return m
 }
 
 func (m *member) stop() {
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // cut what is open
+	cancel() // close open connections
 	_ = m.listener.Close(ctx)
 	m.Close()
 }
 
-// TestWhoIsAtAnAddress: a node tells strangers, those of its own id among them, and itself.
+// TestIdentify checks that a node returns its identity to nodes of other clusters, to a node with the same id, and to
+// itself.
 func TestWhoIsAtAnAddress(t *testing.T) {
 	var b book
 	one, two := b.join(t, Identity{Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2, Directory: [16]byte{2}}, Options{})
@@ -166,7 +167,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestNewIdentity: a node that has joined is talked to on new connections, without anybody asking for them.
+// TestNewIdentity checks that connections are re-established automatically after a node joins a cluster.
 func TestNewIdentity(t *testing.T) {
 	var b book
 	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}), b.join(t, Identity{Node: 2}, Options{})
@@ -188,11 +189,12 @@ func TestNewIdentity(t *testing.T) {
 	}
 }
 
-// TestGoneNode: that a process has ended is known as soon as its connection breaks; a node that was never there is not gone.
+// TestGoneNode checks that a process exit is reported as soon as its connection breaks, and that a node that never
+// connected is not reported.
 func TestGoneNode(t *testing.T) {
 	var b book
 	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
-	b.note(3, "127.0.0.1:1") // nobody listens there
+	b.note(3, "127.0.0.1:1") // nothing listens there
 	for _, node := range []int32{2, 3} {
 		if _, err := one.Call(t.Context(), node, echo, false, []byte("x")); (err == nil) != (node == 2) {
 			t.Fatal(err)
@@ -204,7 +206,8 @@ func TestGoneNode(t *testing.T) {
 	}
 }
 
-// TestDeadNode: what is sent to a node that accepts and never speaks is dropped beyond the bound, and harms no other.
+// TestDeadNode checks that messages to a node that accepts connections but never responds are dropped beyond the queue
+// limit, without affecting other nodes.
 func TestDeadNode(t *testing.T) {
 	var b book
 	one := b.join(t, Identity{Cluster: "c", Node: 1}, Options{FastBytes: 1000, DialTimeout: 200 * time.Millisecond})
@@ -230,7 +233,7 @@ func TestDeadNode(t *testing.T) {
 		if err == nil {
 			break
 		}
-		if !errors.Is(err, ErrUnreachable) { // a busy machine needs more than 200 ms for a connection now and then
+		if !errors.Is(err, ErrUnreachable) { // on a busy machine, connecting can take more than 200 ms
 			t.Fatal(err)
 		}
 	}
@@ -245,7 +248,7 @@ func TestDeadNode(t *testing.T) {
 		t.Log("the node came back at its address")
 	}
 	for one.Send(2, [16]byte{2}, false, [][]byte{[]byte("again")}, nil) == false {
-		_, _ = one.Call(t.Context(), 2, echo, false, []byte("x")) // until the connection stands
+		_, _ = one.Call(t.Context(), 2, echo, false, []byte("x")) // until the connection is established
 	}
 	if got := <-back.got; got != "1 2: again" {
 		t.Error(got)
@@ -266,7 +269,7 @@ func TestReadFrame(t *testing.T) {
 	}
 }
 
-// FuzzFrames: whatever a decoder accepts says the same when it is written again.
+// FuzzFrames checks that every frame that a decoder accepts survives a round trip.
 func FuzzFrames(f *testing.F) {
 	who := Identity{Cluster: "cluster", Node: 3, Directory: [16]byte{1, 2}}
 	f.Add((&hello{oldest: 1, newest: 1, who: who, wanted: 2}).encode())
@@ -295,13 +298,13 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// TestNewNamesWhileConnecting: a node that gets another identity again and again, as one that is just being admitted gets its first, goes on
-// connecting.
+// TestIdentityChangeWhileConnecting checks that a node keeps connecting while its identity changes repeatedly. A
+// joining node changes it once.
 func TestNewNamesWhileConnecting(t *testing.T) {
 	var b book
 	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{MaxBackoff: time.Millisecond}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	for i := range cap(two.got) {
-		one.Send(2, [16]byte{9}, i%2 == 0, [][]byte{{1}}, nil) // lost or not: it has the link opened
+		one.Send(2, [16]byte{9}, i%2 == 0, [][]byte{{1}}, nil) // opens the link, even if the message is lost
 		one.SetIdentity(Identity{Cluster: "c", Node: 1, Directory: [16]byte{byte(i), byte(i >> 8)}})
 	}
 	for {
@@ -319,7 +322,7 @@ func TestNewNamesWhileConnecting(t *testing.T) {
 	}
 }
 
-// TestCloseWhileConnecting: a connection that stands only when the mesh is closed already must not keep it from ending.
+// TestCloseWhileConnecting checks that a connection established after Close has begun does not block Close.
 func TestCloseWhileConnecting(t *testing.T) {
 	var b book
 	b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
@@ -335,5 +338,5 @@ func TestCloseWhileConnecting(t *testing.T) {
 	})
 	m.Send(2, [16]byte{9}, false, [][]byte{[]byte("late")}, nil)
 	<-dialled
-	m.Close() // node 2 would answer for ever
+	m.Close() // node 2 would keep the connection alive forever
 }

@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// Options bound a mesh. The zero value of a field means its default.
+// Options holds the limits of a mesh. The zero value of a field selects its default.
 type Options struct {
-	// FastBytes and BulkBytes bound what waits on a connection for a node. Defaults 4 MiB and 64 MiB. One frame is always
-	// taken, however large.
+	// FastBytes and BulkBytes limit the bytes queued on each connection to a node. Defaults 4 MiB and 64 MiB. An empty
+	// queue accepts a frame of any size.
 	FastBytes, BulkBytes int64
-	// Requests is how many requests of one connection are worked on at a time; more are refused. Default 256.
+	// Requests limits the concurrent requests per connection; further requests are rejected. Default 256.
 	Requests int
-	// AnswerBytes is the largest answer that is read. Default 16 MiB.
+	// ResponseBytes is the maximum response size. Default 16 MiB.
 	AnswerBytes int
-	// DialTimeout bounds connecting, and the exchange of names after it. Default 2 s.
+	// DialTimeout limits connecting, and the handshake after it. Default 2 s.
 	DialTimeout time.Duration
 	// MaxBackoff is the longest pause between two attempts to reach a node. Default 500 ms.
 	MaxBackoff time.Duration
-	// PingInterval is how often a connection is asked for a sign of life; after Silence without one it is given up.
-	// Defaults 500 ms and 3 s.
+	// PingInterval is the time between pings. A connection that receives nothing for IdleTimeout is closed. Defaults
+	// 500 ms and 3 s.
 	PingInterval, Silence time.Duration
 }
 

@@ -38,7 +38,8 @@ func (m *Mesh) Serve(c *wire.Conn) error {
 	}
 }
 
-// tellOnce makes an end quiet of which the log was told a short while ago: a node that is refused comes again, twice a second.
+// suppressRepeated marks err as not to be logged if it was logged recently, because a rejected node reconnects twice a
+// second.
 func (m *Mesh) tellOnce(err error) error {
 	const pause, most = time.Minute, 1000
 	m.mu.Lock()
@@ -54,7 +55,7 @@ func (m *Mesh) tellOnce(err error) error {
 	return err
 }
 
-// receive reads who connects, and welcomes or refuses it.
+// accept reads the hello and accepts or rejects the connection.
 func (m *Mesh) receive(c *wire.Conn) (from Identity, err error) {
 	f, err := c.ReadFrame()
 	if err != nil {
@@ -77,37 +78,37 @@ func (m *Mesh) receive(c *wire.Conn) (from Identity, err error) {
 	return h.who, refusal
 }
 
-// refuse says why there is nothing to talk about with a node.
+// checkHello returns an error if the connection must be rejected.
 func (m *Mesh) refuse(h *hello, self Identity) error {
 	switch {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
-		return fmt.Errorf("node %d speaks versions %d to %d of the protocol between nodes, node %d speaks %d to %d",
+		return fmt.Errorf("incompatible peer protocol: node %d supports versions %d to %d, node %d supports %d to %d",
 			h.who.Node, h.oldest, h.newest, self.Node, oldestVersion, newestVersion)
 	case h.wanted == anyNode:
 		return nil
 	case h.who.Cluster != "" && self.Cluster != "" && h.who.Cluster != self.Cluster:
-		return fmt.Errorf("node %d belongs to cluster %q, node %d to cluster %q; one of them has the data directory of another cluster, or the address of another node",
+		return fmt.Errorf("cluster id mismatch: node %d belongs to cluster %q, node %d to cluster %q; one of them uses the data directory of another cluster or the address of another node",
 			h.who.Node, h.who.Cluster, self.Node, self.Cluster)
 	case h.wanted != self.Node:
-		return fmt.Errorf("node %d is wanted at this address, which is that of node %d (controller.quorum.voters, advertised.listeners)", h.wanted, self.Node)
+		return fmt.Errorf("expected node %d at this address, found node %d (controller.quorum.voters, advertised.listeners)", h.wanted, self.Node)
 	case h.who.Node == self.Node:
-		return fmt.Errorf("there are two nodes %d (node.id)", self.Node)
+		return fmt.Errorf("duplicate node id %d (node.id)", self.Node)
 	case m.cfg.Accept != nil:
 		return m.cfg.Accept(h.who)
 	}
 	return nil
 }
 
-// session is a connection of another node.
+// session is an inbound connection from another node.
 type session struct {
 	m       *Mesh
 	c       *wire.Conn
 	from    Identity
-	related bool          // both are of one cluster
-	room    chan struct{} // holds a token for each request that is worked on
+	related bool          // both nodes belong to the same cluster
+	room    chan struct{} // semaphore: one token per running request
 }
 
-// take handles one frame and releases it; an error ends the connection.
+// handleFrame handles one frame and releases it. An error closes the connection.
 func (s *session) take(f wire.Frame) error {
 	b := f.Bytes
 	if len(b) > 0 && b[0] == frameRequest {
@@ -120,7 +121,7 @@ func (s *session) take(f wire.Frame) error {
 	defer f.Memory().Release()
 	defer f.Release()
 	if len(b) == 0 {
-		return fmt.Errorf("%w: it is empty", ErrBadFrame)
+		return fmt.Errorf("%w: empty frame", ErrBadFrame)
 	}
 	switch b[0] {
 	case framePing:
@@ -141,13 +142,13 @@ func (s *session) take(f wire.Frame) error {
 	return nil
 }
 
-// begin has a request worked on, if there is room.
+// startRequest starts the handler of a request, unless the concurrency limit is reached.
 func (s *session) begin(r *request, f wire.Frame) error {
 	h := s.m.handlers[r.service].Load()
 	outcome, reason := byte(outcomeFailed), ""
 	switch {
 	case !s.related && r.service != Introductions:
-		reason = "the two nodes do not belong to one cluster yet"
+		reason = "nodes are not in the same cluster yet"
 	case h == nil:
 		reason = fmt.Sprintf("service %d is not ready", r.service)
 	default:
@@ -156,7 +157,7 @@ func (s *session) begin(r *request, f wire.Frame) error {
 			if s.m.goes(func() { s.work(*h, r, f) }) {
 				return nil
 			}
-			reason = "the node stops"
+			reason = "node is shutting down"
 		default:
 			outcome = outcomeBusy
 		}
@@ -165,7 +166,7 @@ func (s *session) begin(r *request, f wire.Frame) error {
 	return s.answer(r, outcome, []byte(reason))
 }
 
-// work answers a request.
+// work runs the handler and sends the response.
 func (s *session) work(h Handler, r *request, f wire.Frame) {
 	defer func() { <-s.room }()
 	defer f.Release()
@@ -177,16 +178,16 @@ func (s *session) work(h Handler, r *request, f wire.Frame) {
 		outcome, body = outcomeFailed, []byte(clip(err.Error()))
 	}
 	if err := s.answer(r, outcome, body); err != nil {
-		s.m.cfg.Logger.Debug("an answer was lost", "node", s.from.Node, "err", err)
+		s.m.cfg.Logger.Debug("failed to send peer response", "node", s.from.Node, "err", err)
 	}
 }
 
-// handle turns a panic into an error. None is expected; the node must not pay for it.
+// handle calls h and turns a panic into an error, so that a bug in a handler does not crash the node.
 func (s *session) handle(ctx context.Context, h Handler, r *request) (body []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.m.cfg.Logger.Error("a request of another node has caused a panic", "service", r.service, "panic", p, "stack", string(debug.Stack()))
-			err = fmt.Errorf("service %d has failed", r.service)
+			s.m.cfg.Logger.Error("panic in peer request handler", "service", r.service, "panic", p, "stack", string(debug.Stack()))
+			err = fmt.Errorf("internal error in service %d", r.service)
 		}
 	}()
 	return h(ctx, s.from, r.body)

@@ -17,22 +17,22 @@ import (
 	"github.com/duolog/duolog/internal/certificates"
 )
 
-// TLS secures the connections between nodes: each side shows the other a certificate. Version 1.3 alone is spoken. Certificates can be replaced
-// while nodes run.
+// TLS secures connections between nodes with mutual TLS, version 1.3 only. Certificates can be replaced while nodes
+// run.
 type TLS struct {
 	cfg   TLSConfig
 	store *certificates.Store
 }
 
-// TLSConfig says how connections are secured.
+// TLSConfig configures TLS between nodes.
 type TLSConfig struct {
 	Read      func() (certificates.Credentials, error)
-	AnyClient bool         // take connections of who shows no certificate
-	AnyHost   bool         // don't ask whether a certificate is for the host that was dialled
+	AnyClient bool         // accept connections without a client certificate
+	AnyHost   bool         // skip hostname verification
 	Logger    *slog.Logger // default slog.Default
 }
 
-// NewTLS fails where the credentials can't be used.
+// NewTLS returns an error if the credentials are unusable.
 func NewTLS(cfg TLSConfig) (*TLS, error) {
 	store, err := certificates.Open(certificates.Config{Read: cfg.Read, For: certificates.BothEnds, Shown: "other nodes", Logger: cfg.Logger})
 	if err != nil {
@@ -43,16 +43,16 @@ func NewTLS(cfg TLSConfig) (*TLS, error) {
 	return t, err
 }
 
-// current is what connections that begin now go by.
+// current returns the credentials for new connections.
 func (t *TLS) current() (*certificates.Loaded, error) {
 	now, err := t.store.Current()
-	if err == nil && now.Roots == nil { // the system's authorities would be trusted in their place
-		return nil, errors.New("no authority is given that the nodes' certificates are from")
+	if err == nil && now.Roots == nil { // otherwise the system CAs would be trusted
+		return nil, errors.New("no CA certificate configured to verify node certificates")
 	}
 	return now, err
 }
 
-// Ends is when this node's certificate does.
+// Expiry returns the expiry time of this node's certificate.
 func (t *TLS) Ends() time.Time { return t.store.Ends() }
 
 // Listener secures the connections that l accepts.
@@ -68,7 +68,7 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	const patience = 10 * time.Second // with writes of the handshake; those that follow have deadlines of their own
+	const patience = 10 * time.Second // for handshake writes; later writes set their own deadlines
 	if err := raw.SetWriteDeadline(time.Now().Add(patience)); err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
@@ -88,15 +88,15 @@ func (t *TLS) forClient(*tls.ClientHelloInfo) (*tls.Config, error) {
 	return c, nil
 }
 
-// configOf is what both sides go by.
+// configOf returns the TLS settings common to client and server.
 func configOf(c *certificates.Loaded) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.Own}, DynamicRecordSizingDisabled: true,
-		SessionTicketsDisabled: true, // each connection shows the certificates of its day
+		SessionTicketsDisabled: true, // every connection presents the current certificates
 	}
 }
 
-// client secures a connection that was opened to an address.
+// client performs the TLS handshake on an outbound connection to address.
 func (t *TLS) client(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
 	now, err := t.current()
 	if err != nil {
@@ -104,7 +104,7 @@ func (t *TLS) client(ctx context.Context, raw net.Conn, address string) (net.Con
 	}
 	c := configOf(now)
 	c.RootCAs = now.Roots
-	// Always send the certificate, so that a node that rejects it says why.
+	// Always send the certificate, so that a node that rejects it can log the reason.
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &now.Own, nil }
 	if c.ServerName, _, err = net.SplitHostPort(address); err != nil {
 		return nil, errors.Join(err, raw.Close())
@@ -116,7 +116,7 @@ func (t *TLS) client(ctx context.Context, raw net.Conn, address string) (net.Con
 	s.out = bufio.NewWriterSize(s.Conn, recordBytes)
 	if err := s.HandshakeContext(ctx); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			err = fmt.Errorf("it breaks off when TLS begins; if it speaks without, %s: %w", alike, err)
+			err = fmt.Errorf("peer closed the connection during the TLS handshake; if it does not use TLS, %s: %w", alike, err)
 		}
 		part(raw)
 		return nil, errors.Join(fmt.Errorf("at %s: %w", address, explain(err)), raw.Close())
@@ -124,7 +124,7 @@ func (t *TLS) client(ctx context.Context, raw net.Conn, address string) (net.Con
 	return s, nil
 }
 
-// verifyAnyHost does what crypto/tls does, but for the host's name.
+// verifyAnyHost verifies the certificate chain as crypto/tls does, but not the hostname.
 func verifyAnyHost(roots *x509.CertPool, s tls.ConnectionState) error {
 	between := x509.NewCertPool()
 	for _, other := range s.PeerCertificates[1:] {
@@ -137,10 +137,10 @@ func verifyAnyHost(roots *x509.CertPool, s tls.ConnectionState) error {
 	return nil
 }
 
-// alike ends sentences about nodes of which one speaks TLS and the other does not.
-const alike = "set listener.security.protocol.map alike on all nodes"
+// tlsMismatchAdvice is appended to errors when only one of two nodes uses TLS.
+const alike = "set the same listener.security.protocol.map on all nodes"
 
-// explain says in words of operators why there is no connection.
+// explain turns a TLS error into a message for operators.
 func explain(err error) error {
 	var refused *tls.CertificateVerificationError
 	var invalid x509.CertificateInvalidError
@@ -150,30 +150,31 @@ func explain(err error) error {
 	case errors.As(err, &refused) && len(refused.UnverifiedCertificates) > 0:
 		c := refused.UnverifiedCertificates[0]
 		if errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired {
-			return fmt.Errorf("the certificate of %s holds from %s to %s", c.Subject, c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
+			return fmt.Errorf("certificate of %s has expired or is not yet valid: valid from %s to %s", c.Subject, c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
 		}
-		return fmt.Errorf("the certificate of %s is refused: %w", c.Subject, refused.Err)
+		return fmt.Errorf("certificate of %s rejected: %w", c.Subject, refused.Err)
 	case errors.As(err, &op) && op.Op == "remote error":
-		return fmt.Errorf("this node's certificate is refused there, whose log says why: %w", op.Err)
+		return fmt.Errorf("peer rejected this node's certificate; see its log for the reason: %w", op.Err)
 	case errors.As(err, &plain):
-		return fmt.Errorf("the other side speaks without TLS; %s", alike)
+		return fmt.Errorf("peer does not use TLS; %s", alike)
 	}
 	return err
 }
 
-// recordBytes is what one record of TLS carries at most.
+// recordBytes is the maximum payload of a TLS record.
 const recordBytes = 16 << 10
 
-// secured is a connection of TLS.
+// tlsConn is a TLS connection between nodes.
 type secured struct {
 	*tls.Conn
-	out *bufio.Writer // for gather; of the side that has opened the connection
+	out *bufio.Writer // used by gather; outbound connections only
 }
 
-// Close ends the connection without a farewell, for which it would wait while the other side does not read. Frames tell where they end.
+// Close closes the socket without sending close_notify, which would block if the peer is not reading. Frames are
+// length-prefixed, so truncation is detected anyway.
 func (s *secured) Close() error { return s.NetConn().Close() }
 
-// gather writes pieces. TLS has them copied, since each would be a record of its own otherwise.
+// gather writes pieces. With TLS they are copied into a buffer, because each would otherwise become its own record.
 func gather(conn net.Conn, pieces net.Buffers) error {
 	s, ok := conn.(*secured)
 	if !ok {
@@ -188,7 +189,7 @@ func gather(conn net.Conn, pieces net.Buffers) error {
 	return s.out.Flush()
 }
 
-// guest is a connection that another node has opened. Its first Read shakes hands.
+// inboundConn is a TLS connection opened by another node. Its first Read performs the handshake.
 type guest struct{ secured }
 
 func (g *guest) Read(p []byte) (int, error) {
@@ -200,24 +201,24 @@ func (g *guest) Read(p []byte) (int, error) {
 	return n, explain(err)
 }
 
-// refuse sees to it that who comes learns why, also who speaks without TLS.
+// reject lets the peer read why the handshake failed, even if the peer does not use TLS.
 func (g *guest) refuse(err error) {
 	var plain tls.RecordHeaderError
 	if errors.As(err, &plain) && plain.Conn != nil {
-		w := welcome{version: newestVersion, refusal: "other nodes are let in by TLS alone; " + alike}
-		_ = writeFrames(plain.Conn, []outgoing{{frame: [][]byte{w.encode()}}}, partingTime) // it only explains
+		w := welcome{version: newestVersion, refusal: "listener requires TLS from other nodes; " + alike}
+		_ = writeFrames(plain.Conn, []outgoing{{frame: [][]byte{w.encode()}}}, partingTime) // best effort
 	}
 	part(g.NetConn())
 }
 
-// partingTime is how long a connection that came to nothing may live on.
+// lingerTime limits how long a rejected connection stays open.
 const partingTime = 500 * time.Millisecond
 
-// part lets the other side read why a connection comes to nothing: what it was told last would be lost if the connection were closed while
-// something that it has sent lies unread.
+// linger lets the peer read the reason for a rejection. Closing a socket with unread input resets it, and the peer
+// would lose the last bytes sent.
 func part(raw net.Conn) {
 	half, ok := raw.(interface{ CloseWrite() error })
 	if ok && raw.SetReadDeadline(time.Now().Add(partingTime)) == nil && half.CloseWrite() == nil {
-		_, _ = io.Copy(io.Discard, io.LimitReader(raw, 1<<20)) // until it ends, too
+		_, _ = io.Copy(io.Discard, io.LimitReader(raw, 1<<20)) // until the peer closes too
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// drawer is where a node's credentials lie. They can be replaced.
+// credentialStore holds a node's replaceable credentials.
 type drawer struct {
 	atomic.Pointer[certificates.Credentials]
 }
@@ -27,7 +27,7 @@ func (d *drawer) read() (certificates.Credentials, error) { return *d.Load(), ni
 
 func read(file, text string) certificates.Text { return certificates.Text{Source: file, Text: text} }
 
-// put issues credentials that end after so long.
+// put issues credentials that expire after the given duration.
 func (d *drawer) put(t *testing.T, by *authority.Authority, name string, lasts time.Duration, known ...*authority.Authority) {
 	t.Helper()
 	certificate, key, err := by.Issue(name, "127.0.0.1", time.Now().Add(lasts))
@@ -53,7 +53,7 @@ func secure(t *testing.T, d *drawer, log io.Writer) *TLS {
 	return secured
 }
 
-// pair are two nodes, each secured by what its drawer has; nil: not at all.
+// pair starts two nodes with the given credentials; nil disables TLS for that node.
 func pair(t *testing.T, one, two *drawer) (a, b *member) {
 	t.Helper()
 	book := book{tls: map[int32]*TLS{}}
@@ -87,7 +87,7 @@ func TestTLSCarriesEverything(t *testing.T) {
 	}
 }
 
-// TestWhoIsNotLetIn: both sides say in their logs why two nodes do not come together.
+// TestTLSRejectionIsLogged checks that both nodes log why their connection failed.
 func TestWhoIsNotLetIn(t *testing.T) {
 	ca, other := found(t, "nodes"), found(t, "others")
 	credentials := func(by *authority.Authority, known ...*authority.Authority) *drawer {
@@ -98,7 +98,7 @@ func TestWhoIsNotLetIn(t *testing.T) {
 	member := credentials(ca, ca)
 	for name, test := range map[string]struct {
 		one, two     *drawer
-		calls, hears string // what stands in the logs of node 1, which calls, and of node 2
+		calls, hears string // expected in the logs of node 1 (the caller) and node 2
 	}{
 		"a certificate of another authority": {credentials(other, ca, other), member,
 			"this node's certificate is refused there, whose log says why: tls: unknown certificate authority", "certificate of CN=node is refused: x509: certificate signed by unknown authority"},
@@ -125,7 +125,7 @@ func TestWhoIsNotLetIn(t *testing.T) {
 	}
 }
 
-// TestStrangersWithoutCertificate: who shows no certificate, or one that has ended, is not listened to.
+// TestMissingOrExpiredCertificate checks that a client without a certificate, or with an expired one, is rejected.
 func TestStrangersWithoutCertificate(t *testing.T) {
 	ca := found(t, "nodes")
 	var credentials drawer
@@ -145,7 +145,7 @@ func TestStrangersWithoutCertificate(t *testing.T) {
 		c, err := tls.Dial("tcp", node.listener.Addr().String(), config)
 		if err == nil {
 			_, err = c.Read(make([]byte, 1))
-			_ = c.Close() // it only listened
+			_ = c.Close() // only used for reading
 		}
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
@@ -159,7 +159,8 @@ func TestStrangersWithoutCertificate(t *testing.T) {
 	}
 }
 
-// TestNewCredentials: certificates are replaced while nodes talk, also by those of another authority, and a bad replacement does no harm.
+// TestCertificateRotation checks that certificates can be replaced on running nodes, even with those of another CA, and
+// that an invalid replacement is ignored.
 func TestNewCredentials(t *testing.T) {
 	ca, next := found(t, "this year"), found(t, "next year")
 	var credentials [2]drawer

@@ -5,10 +5,11 @@ import (
 	"errors"
 )
 
-// anyNode is wanted by who asks which node is at an address. Nodes of older versions refuse it, and say who they are all the same.
+// anyNode is the target of a hello that only queries the identity of the node at an address. Older nodes reject it but
+// still return their identity.
 const anyNode int32 = -1
 
-// WhoIs asks which node is reached at an address; it may be this one.
+// Identify returns the identity of the node at an address, which may be this node.
 func (m *Mesh) WhoIs(ctx context.Context, address string) (Identity, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.opts.DialTimeout)
 	defer cancel()

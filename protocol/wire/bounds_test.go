@@ -46,7 +46,7 @@ func (p *pipes) dial() net.Conn {
 	return client
 }
 
-// openPipes serves connections over pipes, in a bubble, until the test ends.
+// openPipes serves connections over pipes, on virtual time, until the test ends.
 func openPipes(t *testing.T, o Options, handle Handler) (d door, dial func() net.Conn) {
 	t.Helper()
 	log := &logtext.Text{}
@@ -67,7 +67,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, dial := openPipes(t, Options{IdleTimeout: 10 * time.Minute}, echo)
 		c := dial()
-		time.Sleep(9 * time.Minute) // virtual
+		time.Sleep(9 * time.Minute) // virtual time
 		mustWrite(t, c, frame([]byte("still here")))
 		mustRead(t, c, 14)
 		begun := time.Now()
@@ -120,7 +120,7 @@ func TestSlowSenderIsCut(t *testing.T) {
 	})
 }
 
-// One that sends every chunk in time may take as long as it needs.
+// A client that sends every chunk in time may take arbitrarily long for the whole frame.
 func TestPatientSenderIsServed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, dial := openPipes(t, Options{FrameTimeout: 30 * time.Second, MaxQueuedBytes: 1 << 30}, echo)
@@ -145,7 +145,7 @@ func TestClientThatNeverReadsIsCut(t *testing.T) {
 		d, dial := openPipes(t, Options{WriteTimeout: 30 * time.Second, MaxQueuedReplies: 4}, echo)
 		deaf, good := dial(), dial()
 		begun := time.Now()
-		for { // until nothing is taken any more
+		for { // until the server stops reading
 			if _, err := deaf.Write(frame([]byte("say something"))); err != nil {
 				break
 			}
@@ -193,7 +193,8 @@ func TestTrySendDoesNotWait(t *testing.T) {
 	})
 }
 
-// TestClaimsCostNothing: a length field alone, or a trickle behind it, pins a chunk and no more.
+// TestLengthPrefixAllocatesOneChunk checks that a length prefix, alone or followed by a few bytes, pins at most one
+// chunk.
 func TestClaimsCostNothing(t *testing.T) {
 	d := open(t, Options{MaxInFlightBytes: 1 << 30}, echo)
 	const clients = 100
@@ -209,7 +210,8 @@ func TestClaimsCostNothing(t *testing.T) {
 	bubble.Eventually(t, func() bool { return d.Budget().Used() == clients*chunkBytes+int64(grown(chunkBytes, 100<<20)) })
 }
 
-// TestLargeFramesAreCopiedLittle: memory grows with what has arrived, and most of a frame is read to where it stays.
+// TestLargeFrameCopyOverhead checks that the buffer grows with the bytes received and that most of a frame is read
+// directly into its final buffer.
 func TestLargeFramesAreCopiedLittle(t *testing.T) {
 	for _, size := range []int{chunkBytes + 1, chunkBytes*growth + 1, 5 << 20, 17 << 20, 20 << 20, 100 << 20, 1<<31 - 1} {
 		copied := 0
@@ -227,7 +229,7 @@ func TestLargeFramesAreCopiedLittle(t *testing.T) {
 	}
 }
 
-// TestBudgetLetsEverybodyThrough: many frames of half the budget, all half read at once, and none is lost.
+// TestBudgetDoesNotDeadlock checks that many partially read frames, each half the size of the budget, all complete.
 func TestBudgetLetsEverybodyThrough(t *testing.T) {
 	const size = 1 << 20
 	d := open(t, Options{MaxFrameBytes: size, MaxInFlightBytes: 2 * size, MaxQueuedBytes: size}, func(c *Conn) error {
@@ -272,7 +274,7 @@ func TestBudgetOverdraft(t *testing.T) {
 		if take(&one, 60, never) != nil || take(&two, 40, never) != nil {
 			t.Fatal("within the limit and not granted")
 		}
-		// Both are half read and want more: one may overdraw, again and again, the other waits.
+		// Both frames are partially read and need more: one may overdraw repeatedly, and the other waits.
 		for range 2 {
 			must.OK(t, take(&one, 50, never))
 		}
@@ -286,7 +288,7 @@ func TestBudgetOverdraft(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make(chan error)
-		go func() { got <- take(&three, 10, never) }() // a frame's first bytes wait for as long as it takes
+		go func() { got <- take(&three, 10, never) }() // a frame's first bytes wait without a timeout
 		time.Sleep(time.Hour)
 		b.release(one)
 		must.OK(t, <-got)
@@ -298,14 +300,14 @@ func TestBudgetOverdraft(t *testing.T) {
 	})
 }
 
-// TestIdleConnectionsAreCheap holds the bound of 10 KiB for a connection that has spoken once and is silent since; the
-// client's half, which lives in the same process, is in it.
+// TestIdleConnectionsAreCheap checks that a connection that is idle after one request uses at most 10 KiB, including
+// the client side in the same process.
 func TestIdleConnectionsAreCheap(t *testing.T) {
 	const clients, limit = 1000, 10 << 10
 	d := open(t, Options{}, echo)
 	memory := func() uint64 {
 		runtime.GC()
-		runtime.GC() // what finalizers held
+		runtime.GC() // collect objects that had finalizers
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return m.HeapAlloc + m.StackInuse
@@ -316,7 +318,7 @@ func TestIdleConnectionsAreCheap(t *testing.T) {
 		mustWrite(t, c, frame([]byte("hello")))
 		mustRead(t, c, 9)
 	}
-	bubble.Eventually(t, func() bool { return runtime.NumGoroutine() < clients+50 }) // the writers have ended
+	bubble.Eventually(t, func() bool { return runtime.NumGoroutine() < clients+50 }) // the writers have exited
 	each := (memory() - before) / clients
 	t.Logf("%d bytes for each idle connection", each)
 	if each > limit {

@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// Budget bounds the bytes that all connections of a listener hold in frames.
+// Budget limits the total bytes that the connections of a listener hold in frames.
 //
-// A reader that would exceed it waits, first come first served: the client feels it as TCP back-pressure. Waiting alone
-// could stand still, when all bytes belong to frames that are half read and each waits for more. So one half-read
-// frame at a time may overdraw: the total stays under limit + one frame, and somebody always gets on. A half-read frame
-// whose client stalls falls to the frame time-out, and so does one that waits here for so long: what it holds is needed.
+// A reader that would exceed the limit waits in FIFO order, which the client sees as TCP back-pressure. Waiting alone
+// could deadlock if all bytes belong to partially read frames that each need more. One partially read frame at a time
+// may therefore overdraw: the total stays below the limit plus one frame, and some reader always makes progress. A
+// partially read frame fails after the frame timeout, whether its client stalls or it waits here, so that its bytes are
+// released.
 type Budget struct {
 	mu        sync.Mutex
 	limit     int64
-	used      int64     // granted and not given back
-	overdrawn bool      // a half-read frame is using the overdraft
+	used      int64     // granted and not yet released
+	overdrawn bool      // a partially read frame is using the overdraft
 	waiting   []*waiter // in order of arrival
 }
 
@@ -29,14 +30,15 @@ type waiter struct {
 // NewBudget returns a budget of limit bytes.
 func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
-// grantOf is what one frame holds of a budget.
+// frameGrant is one frame's share of a budget.
 type grantOf struct {
 	bytes    int64
-	overdraw bool // this frame is the one that may overdraw, until it is released
+	overdraw bool // this frame may overdraw until it is released
 }
 
-// acquire adds bytes to what a frame holds, waiting if need be: without limit for a frame's first bytes, else for as long as
-// patience. The error is ErrClosed when cancel closed first, or ErrOverBudget; what the frame held before stays held.
+// acquire adds bytes to a frame's grant, blocking if necessary: indefinitely for the frame's first bytes, otherwise up
+// to timeout. It returns ErrClosed if cancel is closed first, or ErrOverBudget on timeout. The existing grant is kept
+// in either case.
 func (b *Budget) acquire(g *grantOf, bytes int64, patience time.Duration, cancel <-chan struct{}) error {
 	w := b.enqueue(g, bytes)
 	if w == nil {
@@ -59,13 +61,13 @@ func (b *Budget) acquire(g *grantOf, bytes int64, patience time.Duration, cancel
 	case <-late:
 		err = ErrOverBudget
 	}
-	if !b.giveUp(w) { // granted at the same moment
+	if !b.giveUp(w) { // granted concurrently
 		b.release(grantOf{bytes: bytes, overdraw: w.overdraw})
 	}
 	return err
 }
 
-// enqueue grants at once (nil) or leaves a waiter behind.
+// enqueue grants the bytes immediately and returns nil, or queues and returns a waiter.
 func (b *Budget) enqueue(g *grantOf, bytes int64) *waiter {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -102,7 +104,8 @@ func (b *Budget) release(g grantOf) {
 	b.grantWaiting()
 }
 
-// grantWaiting serves waiters in order while they fit, then lets the first half-read frame overdraw. Called under mu.
+// grantWaiting serves waiters in order while they fit, then lets the first partially read frame overdraw. The caller
+// must hold mu.
 func (b *Budget) grantWaiting() {
 	for len(b.waiting) > 0 && b.used+b.waiting[0].bytes <= b.limit {
 		b.grant(0)
@@ -129,7 +132,7 @@ func (b *Budget) grant(i int) {
 	close(w.granted)
 }
 
-// Used returns the bytes held at this moment.
+// Used returns the bytes currently held.
 func (b *Budget) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -6,23 +6,26 @@ import (
 	"time"
 )
 
-// Under TLS a large frame comes in records of 16 KiB, which clients write one by one. A reader that keeps up is woken for each, which costs more than
-// reading it. So it sleeps until bulkBytes are there, while so many are sure to come.
+// With TLS, a large frame arrives in 16 KiB records that clients write one by one. A reader that keeps up is woken for
+// each record, which costs more than reading it. The reader therefore sleeps until bulkBytes are available, as long as
+// that many more bytes are certain to arrive.
 
 const (
 	bulkBytes = 128 << 10
-	// bulkMargin is more than TLS may have read of a frame without showing it.
+	// bulkMargin exceeds the frame bytes that TLS may have buffered internally.
 	bulkMargin = 64 << 10
-	// bulkPatience is when a frame is taken for that of a slow client, whose every piece is read so that its time-out begins anew.
+	// bulkTimeout is the time after which the client counts as slow. Its data is then read as it arrives, so that the
+	// frame timeout restarts.
 	bulkPatience = 50 * time.Millisecond
 )
 
-// inBulk says that a frame that lacks so many bytes will get bulkBytes more from the socket, after the step that is read next.
+// inBulk reports whether a frame with this many bytes remaining will still need bulkBytes from the socket after the
+// next read step.
 func (c *Conn) inBulk(lacking int) bool {
 	return c.cork != nil && lacking-c.cork.buffered() >= chunkBytes+bulkBytes+bulkMargin
 }
 
-// beginBulk lets the reader sleep until bulkBytes have come, up to the call of end.
+// beginBulk makes the reader sleep until bulkBytes are available. Calling end restores normal wakeups.
 func (c *Conn) beginBulk() (end func()) {
 	socket, ok := c.socket.(syscall.Conn)
 	if !ok {

@@ -2,9 +2,10 @@ package wire
 
 import "syscall"
 
-// wakeFrom has the system wake a socket's reader only when so many bytes have come, or no more will.
+// setLowWatermark sets SO_RCVLOWAT: the kernel wakes the reader only when that many bytes are available or the stream
+// has ended.
 func wakeFrom(socket syscall.RawConn, bytes int) {
-	_ = socket.Control(func(fd uintptr) { // it fails for a socket that is closed, or no TCP's; neither needs it
+	_ = socket.Control(func(fd uintptr) { // fails for closed and non-TCP sockets, which do not need it
 		_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT, bytes)
 	})
 }

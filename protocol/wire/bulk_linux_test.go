@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// markOf is from how many bytes on the connection's reader is woken.
+// lowWatermark returns the connection's SO_RCVLOWAT.
 func markOf(t *testing.T, c *Conn) (mark int) {
 	raw, err := c.socket.(syscall.Conn).SyscallConn()
 	must.OK(t, err)
@@ -19,7 +19,8 @@ func markOf(t *testing.T, c *Conn) (mark int) {
 	return mark
 }
 
-// The mark is raised for a large frame alone: else the small one behind it would never be read. A client that stalls gets it lowered, too.
+// The low watermark is raised only during a large frame, or a following small frame would never be read. It is also
+// lowered when the client stalls.
 func TestBulkEnds(t *testing.T) {
 	one, conns := show(t, found(t), "node"), make(chan *Conn, 1)
 	d := open(t, Options{TLS: one.server(tls.NoClientCert), MaxQueuedBytes: 1 << 30}, func(c *Conn) error {

@@ -4,5 +4,5 @@ package wire
 
 import "syscall"
 
-// wakeFrom does nothing: only Linux is known to wake a waiting reader when the mark is lowered.
+// setLowWatermark does nothing: only Linux is known to wake a blocked reader when the watermark is lowered.
 func wakeFrom(syscall.RawConn, int) {}

@@ -14,12 +14,13 @@ import (
 
 // Conn is one client connection.
 //
-// The handler's goroutine owns the reading side (in, framesRead, tool, who, principal, login). It sets stream before the first reply is queued. The writing side and the flags are guarded
-// by mu, which is never held across a read, a write or a wait; under it, the budget's lock may be taken, never the reverse.
+// The handler's goroutine owns the read side (in, framesRead, tool, client, principal, authCheck) and sets stream
+// before the first reply is queued. The write side and the flags are guarded by mu, which is never held across a read,
+// a write or a wait. The budget's lock may be taken while holding mu, never the reverse.
 type Conn struct {
 	listener *Listener
 	socket   net.Conn
-	stream   net.Conn // what is read and written: socket, or TLS over it
+	stream   net.Conn // used for reads and writes: socket, or TLS over it
 	cork     *corked  // between stream and socket; nil without TLS
 	remote   netip.AddrPort
 	opened   time.Time
@@ -29,12 +30,12 @@ type Conn struct {
 	in         *input
 	framesRead int64
 	maxFrame   int          // see LimitFrames
-	tool       bool         // has sent the preface
-	who        fmt.Stringer // nil until Describe
+	tool       bool         // the client sent the tools preface
+	who        fmt.Stringer // nil until SetClient
 	principal  string
-	login      func() error // see CheckLoginBy
+	login      func() error // see SetAuthCheck
 
-	writer func() // write
+	writer func() // method value of write
 
 	mu          sync.Mutex
 	draining    bool
@@ -42,9 +43,9 @@ type Conn struct {
 	queue       []queued
 	queuedBytes int64
 	owed        int           // replies queued or being written
-	writing     bool          // the writer goroutine lives, or a caller of SendBorrowed writes
-	writeErr    error         // why writing ended, once it has
-	room        chan struct{} // closed when the queue shrinks or the writer ends; nil when nobody waits
+	writing     bool          // the writer goroutine is running, or a SendBorrowed caller is writing
+	writeErr    error         // the error that stopped writing, if any
+	room        chan struct{} // closed when the queue shrinks or the writer stops; nil without waiters
 }
 
 func newConn(l *Listener, socket net.Conn) *Conn {
@@ -58,43 +59,46 @@ func newConn(l *Listener, socket net.Conn) *Conn {
 	return c
 }
 
-// Describe says who the client is, for the line of the log about a connection that is cut. The handler calls it, at most once.
+// SetClient sets the client description used when an abnormal close is logged. The handler calls it at most once.
 func (c *Conn) Describe(who fmt.Stringer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.who = who
 }
 
-// Who is what Describe was told, nil before.
+// Client returns the value passed to SetClient, or nil.
 func (c *Conn) Who() fmt.Stringer { return c.who }
 
-// LimitFrames makes frames of more bytes close the connection, as those do that are over the listener's limit. 0 leaves it at that.
+// LimitFrames sets a frame size limit below the listener's; a larger frame closes the connection. With 0, only the
+// listener's limit applies.
 func (c *Conn) LimitFrames(bytes int) { c.maxFrame = bytes }
 
-// Anonymous is the principal of clients that have not shown who they are.
+// Anonymous is the principal of unauthenticated clients.
 const Anonymous = "User:ANONYMOUS"
 
-// Principal is who the client is, as "User:alice". It holds for all requests that were read since it was set.
+// Principal returns the client's principal, such as "User:alice". It applies to all requests read since it was set.
 func (c *Conn) Principal() string { return c.principal }
 
-// SetPrincipal is for handlers that let clients log in. They call it on the goroutine that reads requests.
+// SetPrincipal sets the principal after authentication. It must be called on the goroutine that reads requests.
 func (c *Conn) SetPrincipal(principal string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.principal = principal
 }
 
-// Identity is Principal and Who for other goroutines than the handler's.
+// Identity returns Principal and Client. Unlike them, it is safe to call from any goroutine.
 func (c *Conn) Identity() (principal string, who fmt.Stringer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.principal, c.who
 }
 
-// CheckLoginBy names what CheckLogin asks, for a connection that goes on in another protocol than that of its login.
+// SetAuthCheck sets the function that CheckAuth calls, for a connection that authenticates in one protocol and
+// continues in another.
 func (c *Conn) CheckLoginBy(check func() error) { c.login = check }
 
-// CheckLogin says why the client's login holds no longer. It is for the goroutine that reads requests.
+// CheckAuth returns an error if the client's session is no longer valid. It must be called on the goroutine that reads
+// requests.
 func (c *Conn) CheckLogin() error {
 	if c.login == nil {
 		return nil
@@ -102,19 +106,21 @@ func (c *Conn) CheckLogin() error {
 	return c.login()
 }
 
-// Go runs f, which answers a request, on a goroutine. The handler must not return before f has.
+// Go runs f, which handles a request, on a pooled goroutine. The handler must not return before f does.
 func (c *Conn) Go(f func()) { c.listener.workers.run(f) }
 
-// Context ends when the connection closes or its client is gone. Requests that wait (long polls) wait on it.
+// Context returns a context that is canceled when the connection closes or the client disconnects. Long polls wait on
+// it.
 func (c *Conn) Context() context.Context { return c.ctx }
 
-// Draining closes when the listener wants to close: long polls should answer with what they have.
+// Draining returns a channel that is closed when the listener starts to shut down. Long polls should then respond
+// immediately.
 func (c *Conn) Draining() <-chan struct{} { return c.listener.draining }
 
 // RemoteAddr is the client's address. It is invalid for connections that have none (pipes in tests).
 func (c *Conn) RemoteAddr() netip.AddrPort { return c.remote }
 
-// LocalAddr is the address on which the client reached this node.
+// LocalAddr returns the local address that the client connected to.
 func (c *Conn) LocalAddr() netip.AddrPort { return addrPort(c.socket.LocalAddr()) }
 
 // Listener is the listener to which the client has connected.
@@ -123,25 +129,26 @@ func (c *Conn) Listener() *Listener { return c.listener }
 // Opened is when the connection was accepted.
 func (c *Conn) Opened() time.Time { return c.opened }
 
-// Close cuts the connection at once; queued replies are lost. A handler that returns instead has them sent first.
+// Close closes the connection immediately and discards queued replies. To send them first, return from the handler
+// instead.
 func (c *Conn) Close(cause error) {
 	if cause == nil {
 		cause = ErrClosed
 	}
 	c.cancel(cause)
-	_ = c.socket.Close() // nothing to do about a socket that does not close
+	_ = c.socket.Close() // a close error cannot be handled
 	c.mu.Lock()
 	c.endWriting(cause)
 	c.mu.Unlock()
 }
 
-// drain makes the reading side end: what is half read is given up, what is queued will still be written.
+// drain stops the read side. A partially read frame is abandoned; queued replies are still written.
 func (c *Conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.draining = true
 	if !c.streamed {
-		_ = c.socket.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed socket, whose reader ends anyway
+		_ = c.socket.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed socket, whose reader stops anyway
 	}
 }
 
@@ -151,18 +158,19 @@ func (c *Conn) isDraining() bool {
 	return c.draining
 }
 
-// lingerTime is how long a drained connection waits for its client to have read everything.
+// lingerTime is how long a drained connection waits for the client to read the remaining replies.
 const lingerTime = 500 * time.Millisecond
 
-// farewell tells a client that speaks TLS that nothing more comes. Without that, an end looks like an attack to it.
+// sendCloseNotify sends close_notify on a TLS connection. Without it, the client would treat the close as a truncation
+// attack.
 func (c *Conn) farewell() {
 	if secured, ok := c.stream.(*tls.Conn); ok {
-		_ = secured.CloseWrite() // it has a deadline of its own, and a client that is gone needs none
+		_ = secured.CloseWrite() // has its own deadline; a disconnected client does not need it
 	}
 }
 
-// linger ends our half and reads on until the client ends its own. Closing at once would make the kernel send a reset if
-// a request lies unread, and the client would lose answers that are on their way to it.
+// linger half-closes the connection and discards input until the client closes its side. Closing with an unread request
+// would make the kernel send a reset, and the client would lose responses in flight.
 func (c *Conn) linger() {
 	half, ok := c.socket.(interface{ CloseWrite() error })
 	if !ok || half.CloseWrite() != nil || c.socket.SetReadDeadline(time.Now().Add(lingerTime)) != nil {

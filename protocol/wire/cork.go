@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// corkBytes of TLS records share a system call. They still fit the processor's cache.
+// corkBytes is the amount of TLS records combined into one system call. It still fits in the CPU cache.
 const corkBytes = 256 << 10
 
 var (
@@ -16,22 +16,22 @@ var (
 	aheadBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, corkBytes) }}
 )
 
-// corked is the socket below TLS, which would read and write each record of 16 KiB by itself.
+// corkedConn buffers the socket below TLS, which would otherwise make one system call per 16 KiB record.
 type corked struct {
 	net.Conn
 
-	// Owned by the reading goroutine.
-	expected int           // bytes that the frame still lacks
-	ahead    *bufio.Reader // nil while it would hold nothing, so that an idle connection has none
+	// Owned by the reader goroutine.
+	expected int           // remaining bytes of the current frame
+	ahead    *bufio.Reader // nil when empty, so that an idle connection holds no buffer
 
-	mu     sync.Mutex    // the reading goroutine writes, too: alerts and key updates
-	buffer *bufio.Writer // guarded by mu; nil outside of writeThrough, so that an idle connection has none
+	mu     sync.Mutex    // the reader goroutine also writes: alerts and key updates
+	buffer *bufio.Writer // guarded by mu; nil outside writeThrough, so that an idle connection holds no buffer
 }
 
-// expect says how many bytes of a frame are still to come.
+// expect sets the number of remaining bytes of the current frame.
 func (c *corked) expect(bytes int) { c.expected = bytes }
 
-// buffered is how many bytes were read ahead.
+// buffered returns the number of bytes read ahead.
 func (c *corked) buffered() int {
 	if c.ahead == nil {
 		return 0
@@ -65,7 +65,7 @@ func (c *corked) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// writeThrough writes pieces to the TLS connection above c, and gathers the records that it makes of them.
+// writeThrough writes pieces to the TLS connection above c and batches the resulting records.
 func (c *corked) writeThrough(secured io.Writer, pieces net.Buffers) (int64, error) {
 	buffer := corkBuffers.Get().(*bufio.Writer)
 	defer corkBuffers.Put(buffer)

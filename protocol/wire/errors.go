@@ -2,17 +2,17 @@ package wire
 
 import "errors"
 
-// What ends a connection. A handler returns them as they are or wrapped; the listener logs them by kind.
+// Errors that close a connection. A handler returns them directly or wrapped, and the listener logs them by kind.
 var (
-	ErrFrameTooLarge = errors.New("wire: frame is longer than the limit")
+	ErrFrameTooLarge = errors.New("wire: frame too large")
 	ErrFrameLength   = errors.New("wire: frame length is negative")
-	ErrStranger      = errors.New("wire: another protocol's bytes")
-	ErrHandshake     = errors.New("wire: no connection by TLS")
-	ErrLogin         = errors.New("wire: the client has not logged in")
-	ErrOverBudget    = errors.New("wire: half-read frame waited too long for memory (the listener's frames use all of it)")
-	ErrSlowFrame     = errors.New("wire: frame did not arrive in time")
-	ErrIdle          = errors.New("wire: connection was idle for too long")
-	ErrSlowReader    = errors.New("wire: client does not read its replies")
+	ErrStranger      = errors.New("wire: wrong protocol")
+	ErrHandshake     = errors.New("wire: TLS handshake failed")
+	ErrLogin         = errors.New("wire: authentication failed")
+	ErrOverBudget    = errors.New("wire: timed out waiting for memory for a partially read frame (the listener's memory budget is exhausted)")
+	ErrSlowFrame     = errors.New("wire: timed out reading frame")
+	ErrIdle          = errors.New("wire: idle timeout")
+	ErrSlowReader    = errors.New("wire: write timeout: client is not reading responses")
 	ErrDraining      = errors.New("wire: listener is closing")
 	ErrClosed        = errors.New("wire: connection is closed")
 	ErrQueueFull     = errors.New("wire: reply queue is full")

@@ -12,16 +12,17 @@ import (
 	"github.com/duolog/duolog/internal/memory"
 )
 
-// Frame is one length-prefixed message, without its length.
+// Frame is one message without its length prefix.
 //
-// Bytes is used for nothing else, also after Release, unless all holders of Memory release that: so parts of it may be kept.
+// Bytes is not reused, even after Release, until all references to Memory are released. Parts of it may therefore be
+// retained.
 type Frame struct {
 	Bytes []byte
 	held  *heldBytes
 }
 
-// Memory is where Bytes lies. Whoever serves the frame holds it once. If he knows that nothing of the frame is kept without
-// holding it, he releases it after the reply; else the garbage collector has it.
+// Memory returns the block that backs Bytes. The frame's handler holds one reference. It may release that reference
+// after the reply if all retained parts of the frame hold their own; otherwise the garbage collector frees the block.
 func (f Frame) Memory() *memory.Block {
 	if f.held == nil {
 		return nil
@@ -29,16 +30,16 @@ func (f Frame) Memory() *memory.Block {
 	return &f.held.memory
 }
 
-// Release gives the frame's bytes back to the listener's budget: the request is handled and its reply is queued or not
-// owed. Calling it again does nothing.
+// Release returns the frame's bytes to the listener's budget. Call it once the request is handled and its reply, if
+// any, is queued. Further calls do nothing.
 func (f Frame) Release() {
 	if f.held != nil {
 		f.held.release()
 	}
 }
 
-// Reserve adds to what the frame holds of the budget, waiting if need be: for memory that decoding it will take. The
-// error is ErrClosed or ErrOverBudget. Only the connection's reader may call it, before Release.
+// Reserve charges additional bytes to the frame, for memory that decoding will allocate, and blocks if necessary. It
+// returns ErrClosed or ErrOverBudget on failure. Only the connection's reader may call it, before Release.
 func (c *Conn) Reserve(f Frame, bytes int64) error {
 	if f.held == nil {
 		return nil
@@ -50,7 +51,7 @@ func (c *Conn) acquire(grant *grantOf, bytes int) error {
 	return c.listener.budget.acquire(grant, int64(bytes), c.listener.opts.FrameTimeout, c.ctx.Done())
 }
 
-// Unreserve gives back what Reserve took, when the memory is free again.
+// Unreserve returns the bytes charged by Reserve once that memory is free.
 func (c *Conn) Unreserve(f Frame, bytes int64) {
 	if f.held != nil {
 		f.held.grant.bytes -= bytes
@@ -75,14 +76,14 @@ func (h *heldBytes) release() {
 
 const (
 	lengthBytes = 4        // the length prefix
-	chunkBytes  = 64 << 10 // what a length field alone may make us allocate; also the step of the frame time-out
-	growth      = 16       // memory for a frame is at most this many times what has arrived of it
+	chunkBytes  = 64 << 10 // most that is allocated for a length prefix alone; also the unit of the frame timeout
+	growth      = 16       // a frame's buffer is at most this multiple of the bytes received
 )
 
 // ReadFrame waits for the next frame. Only one goroutine may call it.
 //
-// Errors: io.EOF between frames, ErrFrameTooLarge, ErrFrameLength, ErrStranger, ErrIdle, ErrSlowFrame, ErrDraining, or
-// the socket's own. After an error the connection has no further frames.
+// Errors: io.EOF between frames, ErrFrameTooLarge, ErrFrameLength, ErrWrongProtocol, ErrIdle, ErrSlowFrame,
+// ErrDraining, or a socket error. No frames can be read after an error.
 func (c *Conn) ReadFrame() (Frame, error) {
 	size, err := c.readLength()
 	if err != nil {
@@ -100,7 +101,7 @@ func (c *Conn) ReadFrame() (Frame, error) {
 	return Frame{Bytes: bytes, held: held}, nil
 }
 
-// readLength waits, without time limit for its first byte but the idle time-out, and checks the claim.
+// readLength reads and validates the length prefix. Only the idle timeout applies to its first byte.
 func (c *Conn) readLength() (int, error) {
 	if err := c.awaitFirstByte(); err != nil {
 		return 0, err
@@ -130,7 +131,8 @@ func (c *Conn) readLength() (int, error) {
 	return int(size), nil
 }
 
-// awaitFirstByte sleeps until a frame begins. A connection that is owed a reply is not idle: its client waits.
+// awaitFirstByte blocks until a frame starts. A connection with a pending reply is not idle, because its client is
+// waiting.
 func (c *Conn) awaitFirstByte() error {
 	for len(c.in.buffered()) == 0 {
 		err := c.readMore(c.listener.opts.IdleTimeout)
@@ -150,7 +152,7 @@ func (c *Conn) awaitFirstByte() error {
 	return nil
 }
 
-// readMore waits for bytes of the client, so long at most.
+// readMore waits up to limit for more bytes from the client.
 func (c *Conn) readMore(limit time.Duration) error {
 	if err := c.setReadDeadline(limit); err != nil {
 		return err
@@ -158,11 +160,11 @@ func (c *Conn) readMore(limit time.Duration) error {
 	return c.in.fill()
 }
 
-// readBody reads size bytes into memory of its own.
+// readBody reads size bytes into a dedicated buffer.
 //
-// Up to chunkBytes there is room for all of it at once. A larger claim first has to fill so much; from then on the memory
-// grows by factors, so a client pins no more than growth times the bytes it has sent. What was read so far is copied at
-// each step; see grown.
+// A frame of up to chunkBytes is allocated at once. A larger frame must first fill chunkBytes; the buffer then grows
+// geometrically, so a client pins at most growth times the bytes it has sent. Each step copies the bytes read so far;
+// see nextBufferSize.
 func (c *Conn) readBody(size int, held *heldBytes) ([]byte, error) {
 	have := min(size, chunkBytes)
 	if err := c.acquire(&held.grant, have); err != nil {
@@ -188,8 +190,8 @@ func (c *Conn) readBody(size int, held *heldBytes) ([]byte, error) {
 	return body, nil
 }
 
-// grown is the next buffer size while a body is read: have bytes of size are there. The steps are counted from the end, so that the last
-// one, which copies the most, copies no more than a part in growth.
+// nextBufferSize returns the next buffer size when have of size bytes have been read. Sizes are computed backwards from
+// the final size, so that the last and largest copy is at most 1/growth of the frame.
 func grown(have, size int) int {
 	next := size
 	for next > have*growth {
@@ -198,7 +200,7 @@ func grown(have, size int) int {
 	return next
 }
 
-// fillBody fills body from place from on: first out of the read-ahead, then from the socket.
+// fillBody fills body[from:], first from the read-ahead buffer, then from the socket.
 func (c *Conn) fillBody(body []byte, from int) error {
 	from += c.in.take(body[from:])
 	var err error
@@ -213,7 +215,7 @@ func (c *Conn) fillBody(body []byte, from int) error {
 	return err
 }
 
-// readWhile fills body from place from on as long as more says so, and returns how far it is filled.
+// readWhile reads into body[from:] while more returns true, and returns the filled length.
 func (c *Conn) readWhile(body []byte, from int, more func(lacking int) bool) (int, error) {
 	for more(len(body) - from) {
 		n, err := c.readInto(body[from:])
@@ -224,9 +226,10 @@ func (c *Conn) readWhile(body []byte, from int, more func(lacking int) bool) (in
 	return from, nil
 }
 
-// readInto reads into the rest of a frame: chunkBytes at least, if that is so large, and all that has come. The read-ahead is empty.
+// readInto reads all available bytes into the rest of a frame, and at least chunkBytes if part is that large. The
+// read-ahead buffer must be empty.
 func (c *Conn) readInto(part []byte) (int, error) {
-	if len(part) < directFrom { // what follows the frame may have come with its end
+	if len(part) < directFrom { // the next frame may arrive together with the end of this one
 		err := c.readMore(c.listener.opts.FrameTimeout)
 		return c.in.take(part), err
 	}
@@ -240,7 +243,7 @@ func (c *Conn) readInto(part []byte) (int, error) {
 	return io.ReadAtLeast(c.stream, part, min(len(part), chunkBytes))
 }
 
-// midFrame names an error that came in the middle of a frame.
+// midFrame translates an error that occurred in the middle of a frame.
 func (c *Conn) midFrame(err error) error {
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded) && c.isDraining():
@@ -253,7 +256,7 @@ func (c *Conn) midFrame(err error) error {
 	return err
 }
 
-// setReadDeadline gives the next read so much time. Draining moves the deadline into the past for good.
+// setReadDeadline sets the timeout of the next read. Once the connection is draining, the deadline stays in the past.
 func (c *Conn) setReadDeadline(limit time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -263,7 +266,7 @@ func (c *Conn) setReadDeadline(limit time.Duration) error {
 	return c.socket.SetReadDeadline(time.Now().Add(limit))
 }
 
-// refuseStranger looks at the first bytes of a connection, once.
+// checkProtocol inspects the first bytes of a connection and rejects clients of another protocol. It runs once.
 func (c *Conn) refuseStranger() error {
 	speaks := c.listener.opts.Speaks
 	if speaks == "" || c.tool {

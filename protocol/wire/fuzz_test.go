@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// scripted is a socket that yields bytes in pieces of a given size and then ends.
+// scriptedConn is a socket that returns its bytes in pieces of a given size, then EOF.
 type scripted struct {
 	net.Conn
 	rest  []byte
@@ -32,8 +32,8 @@ func (s *scripted) SetReadDeadline(time.Time) error { return nil }
 func (s *scripted) RemoteAddr() net.Addr            { return nil }
 func (s *scripted) Close() error                    { return nil }
 
-// FuzzReadFrame compares the reader, which reads in whatever pieces the socket yields, with the plain meaning of a length
-// prefix. It must find the same frames, refuse the same lengths, and hold nothing of the budget afterwards.
+// FuzzReadFrame compares the reader, fed in arbitrary pieces, with a simple reference parser. It must return the same
+// frames, reject the same lengths, and release its whole budget.
 func FuzzReadFrame(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 0, 0, 0, 0, 1, 'x'}, uint16(1))
 	f.Add(append(frame(bytes.Repeat([]byte("long"), 100)), frame([]byte("short"))...), uint16(255))

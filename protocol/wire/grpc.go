@@ -14,29 +14,31 @@ import (
 	"github.com/duolog/duolog/internal/certificates"
 )
 
-// RocketMQ 5's newer clients speak gRPC, with TLS unless they are told otherwise. They show their users what a call was answered and
-// nothing of a connection that closes, so they get a call's answer.
+// RocketMQ 5 clients use gRPC, with TLS by default. They show the status of a failed call to the user but nothing about
+// a closed connection, so a wrong port is reported as a gRPC status.
 
 const (
-	grpcIdle = 2 * time.Second  // a connection without a call is closed
-	grpcTime = 20 * time.Second // and any after so long: clients try again a few times
+	grpcIdle = 2 * time.Second  // idle timeout
+	grpcTime = 20 * time.Second // maximum connection lifetime; clients retry a few times
 )
 
-// looksLikeGRPC: HTTP/2 without a question first, or TLS for nothing but HTTP/2. Browsers and curl offer HTTP/1.1, too.
+// looksLikeGRPC matches HTTP/2 with prior knowledge, or a TLS hello that offers only HTTP/2. Browsers and curl also
+// offer HTTP/1.1.
 func looksLikeGRPC(first []byte) bool {
 	return bytes.HasPrefix(first, []byte("PRI ")) ||
 		looksLikeTLS(first) && bytes.Contains(first, []byte("\x02h2")) && !bytes.Contains(first, []byte("\x08http/1.1"))
 }
 
-// GRPCAdvice is what users of such clients can do; ports is that of Options. It is ASCII, as a call's status has to be.
+// GRPCAdvice returns the advice for a gRPC client on the wrong port; ports is Options.Ports. The text is ASCII, as a
+// gRPC status message requires.
 func GRPCAdvice(ports map[Protocol]int) string {
 	if port, ok := ports[GRPC]; ok {
-		return fmt.Sprintf("gRPC clients are served at port %d", port)
+		return fmt.Sprintf("gRPC clients must use port %d", port)
 	}
-	return "this node has no listener for gRPC clients: add one to its setting listeners, as GRPC://0.0.0.0:8081"
+	return "this node has no gRPC listener: add one to the listeners setting, for example GRPC://0.0.0.0:8081"
 }
 
-// RefuseGRPC answers the calls of gRPC clients with a status that has this advice, and leaves all else to next.
+// RejectGRPC fails gRPC calls with a status that contains advice, and passes all other requests to next.
 func RefuseGRPC(advice string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
@@ -49,7 +51,7 @@ func RefuseGRPC(advice string, next http.Handler) http.Handler {
 	})
 }
 
-// answerGRPC serves the calls that come by this connection, until its client leaves.
+// serveGRPCRejection rejects the gRPC calls on this connection until the client disconnects.
 func (c *Conn) answerGRPC(advice string) {
 	first := bytes.Clone(c.in.buffered())
 	c.in.free()
@@ -84,7 +86,7 @@ func (c *Conn) answerGRPC(advice string) {
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		_ = server.Serve(only) // it ends by Close
+		_ = server.Serve(only) // returns on Close
 	}()
 	select {
 	case <-ended:
@@ -92,16 +94,17 @@ func (c *Conn) answerGRPC(advice string) {
 	case <-c.Draining():
 	case <-c.ctx.Done():
 	}
-	_ = server.Close() // the connection is all that it has
+	_ = server.Close() // the server has only this connection
 	<-served
 	select {
-	case <-only.conn: // it had not even been taken
+	case <-only.conn: // never accepted
 	default:
 		<-ended
 	}
 }
 
-// OwnCertificate makes a certificate of no authority, once. It is for those who check none, as RocketMQ's clients do; others say that they don't trust it.
+// SelfSignedCertificate returns a self-signed certificate, created on first use. It is for clients that do not verify
+// certificates, such as RocketMQ's; other clients report it as untrusted.
 var OwnCertificate = sync.OnceValues(func() (tls.Certificate, error) {
 	certificate, key, err := certificates.SelfSigned()
 	if err != nil {
@@ -110,7 +113,7 @@ var OwnCertificate = sync.OnceValues(func() (tls.Certificate, error) {
 	return tls.X509KeyPair(certificate, key)
 })
 
-// begun is a connection of which the first bytes were read already.
+// prefixedConn is a connection whose first bytes have already been read; it replays them.
 type begun struct {
 	net.Conn
 	first []byte
@@ -125,7 +128,7 @@ func (b *begun) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// onlyOne is a listener that accepts one connection, and then waits until it is closed.
+// singleConnListener accepts one connection and then blocks until it is closed.
 type onlyOne struct {
 	conn   chan net.Conn
 	closed chan struct{}

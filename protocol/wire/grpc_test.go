@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// A call of a gRPC client gets a status that says why it is not served, with and without TLS.
+// A gRPC call on the wrong listener gets a status that explains the error, with and without TLS.
 func TestGRPCClientsAreToldWhatToUse(t *testing.T) {
 	for name, scheme := range map[string]string{"plain": "http", "TLS": "https"} {
 		for _, speaks := range []Protocol{RocketMQ, Kafka} {
@@ -30,7 +30,7 @@ func TestGRPCClientsAreToldWhatToUse(t *testing.T) {
 	}
 }
 
-// call makes a call as gRPC's clients do, and ends its connection.
+// call makes a gRPC call and closes its connection.
 func call(t *testing.T, address string) http.Header {
 	t.Helper()
 	protocols := new(http.Protocols)
@@ -47,7 +47,7 @@ func call(t *testing.T, address string) http.Header {
 	return answer.Header
 }
 
-// A listener that closes does not wait for a gRPC client that says nothing.
+// Close does not wait for an idle gRPC client.
 func TestAClosingListenerLeavesGRPCClients(t *testing.T) {
 	d := open(t, Options{Speaks: RocketMQ}, echo)
 	c := d.dial(t)

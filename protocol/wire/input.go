@@ -7,20 +7,19 @@ import (
 )
 
 const (
-	inputBytes = 8 << 10 // read-ahead: many small requests that came together cost one read
-	directFrom = 4 << 10 // what a frame still lacks is read to where it belongs from this size on
+	inputBytes = 8 << 10 // read-ahead size, so that many small requests cost one read
+	directFrom = 4 << 10 // a frame remainder of at least this size is read directly into the frame
 )
 
 var inputBuffers = sync.Pool{New: func() any { return new([inputBytes]byte) }}
 
-// input is the reading side of a socket. Its buffer exists only while it holds bytes, so a connection that waits for its
-// client costs none.
+// input is the read side of a socket. Its buffer exists only while it holds bytes, so an idle connection needs none.
 type input struct {
 	socket   net.Conn
-	raw      syscall.RawConn // nil where the socket has no file descriptor
+	raw      syscall.RawConn // nil if the socket has no file descriptor
 	try      func(fd uintptr) bool
 	buf      *[inputBytes]byte
-	from, to int // what buf holds
+	from, to int // valid range of buf
 	err      error
 }
 
@@ -34,7 +33,7 @@ func newInput(socket net.Conn) *input {
 	return in
 }
 
-// buffered is what was read and not yet taken, valid until the next call.
+// buffered returns the bytes read but not yet consumed. They are valid until the next call.
 func (in *input) buffered() []byte {
 	if in.buf == nil {
 		return nil
@@ -42,7 +41,7 @@ func (in *input) buffered() []byte {
 	return in.buf[in.from:in.to]
 }
 
-// take moves buffered bytes to p and says how many.
+// take moves buffered bytes to p and returns their count.
 func (in *input) take(p []byte) int {
 	n := copy(p, in.buffered())
 	in.drop(n)
@@ -63,7 +62,7 @@ func (in *input) free() {
 	in.buf, in.from, in.to = nil, 0, 0
 }
 
-// fill waits until it has read something behind what is buffered, which leaves room.
+// fill blocks until it has appended at least one byte to the buffer, which must not be full.
 func (in *input) fill() error {
 	if in.raw == nil {
 		n, err := in.socket.Read(in.room())
@@ -80,7 +79,7 @@ func (in *input) fill() error {
 	return in.err
 }
 
-// room is where the next bytes go.
+// freeSpace returns the unused part of the buffer.
 func (in *input) room() []byte {
 	if in.buf == nil {
 		in.buf = inputBuffers.Get().(*[inputBytes]byte)
@@ -92,7 +91,7 @@ func (in *input) room() []byte {
 	return in.buf[in.to:]
 }
 
-// grown takes note of n bytes that went into room.
+// advance records that n bytes were read into freeSpace.
 func (in *input) grown(n int) {
 	in.to += n
 	if in.to == in.from {

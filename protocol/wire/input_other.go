@@ -2,7 +2,7 @@
 
 package wire
 
-// canRead says that a socket's file descriptor can be read here.
+// canRead reports whether this platform can read a socket's file descriptor directly.
 const canRead = false
 
 func (in *input) tryRead(uintptr) bool { panic("not reached: canRead is false") }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Frames of all sizes, pipelined and cut anywhere by the sender, come back whole and in order, over a socket and over a
+// Pipelined frames of all sizes, split at arbitrary points, are read intact and in order, both from a socket and from a
 // pipe, which has no file descriptor.
 func TestFramesCutAnywhere(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -39,7 +39,7 @@ func TestFramesCutAnywhere(t *testing.T) {
 			} else {
 				ours, theirs := net.Pipe()
 				client = ours
-				go func() { _ = read(newConn(d.Listener, theirs)) }() // io.EOF in the end
+				go func() { _ = read(newConn(d.Listener, theirs)) }() // finally returns io.EOF
 			}
 			go func() {
 				defer client.Close()
@@ -60,7 +60,7 @@ func TestFramesCutAnywhere(t *testing.T) {
 	}
 }
 
-// A connection that waits for its client holds no read-ahead.
+// An idle connection holds no read-ahead buffer.
 func TestWaitingHoldsNoReadAhead(t *testing.T) {
 	seen := make(chan bool)
 	d := open(t, Options{}, func(c *Conn) error {

@@ -9,11 +9,11 @@ import (
 	"github.com/duolog/duolog/internal/nowait"
 )
 
-// canRead says that a socket's file descriptor can be read here.
+// canRead reports whether this platform can read a socket's file descriptor directly.
 const canRead = true
 
-// tryRead reads once, without waiting. False asks the runtime to call it again when there is something to read; until
-// then the buffer is given back.
+// tryRead performs one non-blocking read. Returning false makes the runtime call it again when the socket is readable;
+// until then the buffer is returned to the pool.
 func (in *input) tryRead(fd uintptr) bool {
 	n, err := nowait.Read(fd, in.room())
 	in.grown(n)

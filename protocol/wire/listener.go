@@ -16,11 +16,12 @@ import (
 	"github.com/duolog/duolog/internal/loglimit"
 )
 
-// Handler serves one connection until it returns. Nil, io.EOF and ErrDraining are quiet ends; any other error is logged
-// with the client's address. Replies queued before the return are still written, unless the client is gone.
+// Handler serves one connection until it returns. Nil, io.EOF and ErrDraining are normal results; any other error is
+// logged with the client's address. Replies queued before it returns are still written, unless the client has
+// disconnected.
 type Handler func(c *Conn) error
 
-// Listener is one address, its connections and their bounds.
+// Listener accepts connections on one address and enforces their limits.
 type Listener struct {
 	opts   Options
 	count  counters
@@ -28,24 +29,24 @@ type Listener struct {
 	budget *Budget
 	pacer  *pacer
 	log    *slog.Logger
-	ctx    context.Context // ends when everything is cut
+	ctx    context.Context // canceled when all connections are force-closed
 	cancel context.CancelFunc
 
 	running  sync.WaitGroup // connection handlers and writers, and Serve
-	workers  workers        // ends when all of these have
+	workers  workers        // stopped after running is done
 	draining chan struct{}  // closed when Close begins
 
-	refusals loglimit.Limit // of lines about refused connections
-	unlet    loglimit.Limit // of lines about clients that did not come in by TLS, or did not log in
+	refusals loglimit.Limit // rate limit for logging connections rejected by a limit
+	unlet    loglimit.Limit // rate limit for logging TLS and authentication failures
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	closed bool
 	conns  map[*Conn]struct{}
 	perIP  map[netip.Addr]int
-	own    map[netip.Addr]int // limits of addresses that have one of their own
+	own    map[netip.Addr]int // per-address overrides of the connection limit
 }
 
-// Listen binds address ("host:port"; port 0 takes a free one) and returns a listener that does not accept yet.
+// Listen binds address ("host:port"; port 0 picks a free port) and returns a listener that does not accept yet.
 func Listen(address string, o Options) (*Listener, error) {
 	socket, err := net.Listen("tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -56,13 +57,13 @@ func Listen(address string, o Options) (*Listener, error) {
 	}
 	l, err := NewListener(socket, o)
 	if err != nil {
-		_ = socket.Close() // the options are the error to report
+		_ = socket.Close() // report the options error instead
 		return nil, err
 	}
 	return l, nil
 }
 
-// NewListener wraps a socket that is bound already, or anything that accepts connections.
+// NewListener wraps a bound socket or any other net.Listener.
 func NewListener(socket net.Listener, o Options) (*Listener, error) {
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("listener %s: %w", o.Name, err)
@@ -79,16 +80,16 @@ func NewListener(socket net.Listener, o Options) (*Listener, error) {
 // Name is the listener's name in the configuration.
 func (l *Listener) Name() string { return l.opts.Name }
 
-// Addr is the bound address, with the port that port 0 became.
+// Addr returns the bound address, with port 0 resolved.
 func (l *Listener) Addr() net.Addr { return l.socket.Addr() }
 
-// Port is the bound port, 0 where there is none (pipes in tests).
+// Port returns the bound port, or 0 if there is none (pipes in tests).
 func (l *Listener) Port() int { return int(addrPort(l.socket.Addr()).Port()) }
 
-// LogIn says that clients have to log in before they are served.
+// RequiresAuth reports whether clients must authenticate before they are served.
 func (l *Listener) LogIn() bool { return l.opts.LogIn }
 
-// Budget is the account of bytes that frames hold.
+// Budget returns the memory budget for frames.
 func (l *Listener) Budget() *Budget { return l.budget }
 
 // Connections counts the open connections.
@@ -105,8 +106,8 @@ func (l *Listener) Conns() []*Conn {
 	return l.snapshot()
 }
 
-// Serve accepts connections and runs handle for each, until Close. It returns nil after Close, else what broke the
-// socket. Short-lived accept errors (out of file descriptors) are logged and waited out.
+// Serve accepts connections and runs handle for each, until Close. It returns nil after Close, and otherwise the
+// socket's error. Temporary accept errors (such as running out of file descriptors) are logged and retried.
 func (l *Listener) Serve(handle Handler) error {
 	l.mu.Lock()
 	if l.closed {
@@ -128,7 +129,7 @@ func (l *Listener) Serve(handle Handler) error {
 			return fmt.Errorf("listener %s: %w", l.opts.Name, err)
 		default:
 			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-			l.log.Error("cannot accept a connection", "err", err, "next_try_in", wait)
+			l.log.Error("failed to accept connection", "err", err, "retry_in", wait)
 			select {
 			case <-time.After(wait):
 			case <-l.draining:
@@ -143,7 +144,8 @@ func (l *Listener) isClosed() bool {
 	return l.closed
 }
 
-// Admit counts a connection in and starts its handler, or refuses it. The connection need not come from the socket.
+// Admit registers a connection and starts its handler, or rejects it. The connection need not come from the listener's
+// socket.
 func (l *Listener) Admit(socket net.Conn, handle Handler) {
 	c := newConn(l, socket)
 	if reason := l.register(c); reason != "" {
@@ -156,18 +158,19 @@ func (l *Listener) Admit(socket net.Conn, handle Handler) {
 	go l.run(c, handle)
 }
 
-// register reports why the connection may not come in, or "". running is raised under mu, so that Close cannot miss it.
+// register registers the connection and returns "", or returns the reason for rejecting it. running is incremented
+// under mu, so that Close cannot miss the connection.
 func (l *Listener) register(c *Conn) string {
 	ip := c.remote.Addr()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case l.closed:
-		return "the listener is closing"
+		return "listener is closing"
 	case len(l.conns) >= l.opts.MaxConnections:
-		return fmt.Sprintf("%d connections are open, the limit of this listener (max.connections)", len(l.conns))
+		return fmt.Sprintf("listener has reached its limit of %d connections (max.connections)", len(l.conns))
 	case l.perIP[ip] >= l.limitOf(ip):
-		return fmt.Sprintf("%d connections from this address are open, its limit (max.connections.per.ip)", l.perIP[ip])
+		return fmt.Sprintf("address has reached its limit of %d connections (max.connections.per.ip)", l.perIP[ip])
 	}
 	l.conns[c] = struct{}{}
 	l.perIP[ip]++
@@ -175,7 +178,7 @@ func (l *Listener) register(c *Conn) string {
 	return ""
 }
 
-// limitOf is how many connections an address may have. It needs mu.
+// limitOf returns the connection limit of an address. The caller must hold mu.
 func (l *Listener) limitOf(ip netip.Addr) int {
 	if own, ok := l.own[ip]; ok {
 		return own
@@ -183,8 +186,8 @@ func (l *Listener) limitOf(ip netip.Addr) int {
 	return l.opts.MaxConnectionsPerIP
 }
 
-// SetMaxConnections changes how many connections may be open, in all and from one address, where own has no other limit for it. Those
-// that are open stay.
+// SetMaxConnections sets the total and per-address connection limits, and the per-address overrides. Open connections
+// are not closed.
 func (l *Listener) SetMaxConnections(all, fromOne int, own map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -196,7 +199,7 @@ func (l *Listener) logRefusal(c *Conn, reason string) {
 	if !ok {
 		return
 	}
-	l.log.Warn("connection refused", "client", c.remote, "reason", reason, "refused_since_last_line", skipped)
+	l.log.Warn("connection rejected", "client", c.remote, "reason", reason, "suppressed", skipped)
 }
 
 // run is the goroutine of one connection.
@@ -207,11 +210,11 @@ func (l *Listener) run(c *Conn, handle Handler) {
 		c.awaitWritten()
 		c.farewell()
 	}
-	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrLogin) { // the client can read why
+	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrLogin) { // let the client read the reason
 		c.linger()
 	}
 	c.in.free()
-	cause := context.Cause(c.ctx) // set when the writer or Close ended it first
+	cause := context.Cause(c.ctx) // set if the writer or Close closed the connection first
 	c.Close(err)
 	l.logEnd(c, err, cause)
 	l.count.closed.Inc()
@@ -225,7 +228,7 @@ func (l *Listener) run(c *Conn, handle Handler) {
 	l.mu.Unlock()
 }
 
-// handle turns a panic into the end of one connection. None is expected; the others must not pay for it.
+// handle runs the handler and turns a panic into an error, so that a bug closes only one connection.
 func (l *Listener) handle(c *Conn, handle Handler) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -241,7 +244,7 @@ func (l *Listener) handle(c *Conn, handle Handler) (err error) {
 	return handle(c)
 }
 
-// delay keeps a connection waiting whose address opens too many.
+// delay throttles a connection whose address exceeds its connection rate.
 func (l *Listener) delay(c *Conn) error {
 	if l.opts.Delay == nil {
 		return nil
@@ -262,7 +265,7 @@ func (l *Listener) delay(c *Conn) error {
 
 func (l *Listener) logEnd(c *Conn, err, cause error) {
 	if cause != nil && (quietEnd(err) || errors.Is(cause, ErrSlowReader)) {
-		err = cause // the writer closed it, and the handler only noticed
+		err = cause // the writer closed the connection; the handler's error is only a consequence
 	}
 	switch {
 	case errors.Is(err, ErrStranger):
@@ -275,8 +278,8 @@ func (l *Listener) logEnd(c *Conn, err, cause error) {
 			count = l.count.logins
 		}
 		count.Inc()
-		if skipped, ok := l.unlet.Allow(time.Now()); ok { // clients try again and again
-			l.log.Warn("connection refused", "client", c.remote, "reason", err, "refused_since_last_line", skipped)
+		if skipped, ok := l.unlet.Allow(time.Now()); ok { // clients retry continuously
+			l.log.Warn("connection rejected", "client", c.remote, "reason", err, "suppressed", skipped)
 		}
 		return
 	}
@@ -286,17 +289,17 @@ func (l *Listener) logEnd(c *Conn, err, cause error) {
 	}
 	log := l.log.With("client", c.remote)
 	if c.who != nil {
-		log = log.With("who", c.who.String())
+		log = log.With("client_info", c.who.String())
 	}
 	level := slog.LevelWarn
 	if errors.Is(err, ErrStranger) { // routine: the command line detects the protocol of an address by trying one
 		level = slog.LevelInfo
 	}
-	log.Log(context.Background(), level, "connection cut", "reason", err, "frames", c.framesRead,
+	log.Log(context.Background(), level, "connection closed on error", "reason", err, "frames", c.framesRead,
 		"age", time.Since(c.opened).Round(time.Millisecond))
 }
 
-// quietEnd: ends that belong to daily life.
+// isNormalClose reports whether err is a routine reason for a connection to close.
 func quietEnd(err error) bool {
 	for _, quiet := range []error{
 		io.EOF, ErrDraining, ErrClosed, ErrIdle, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE, context.Canceled,
@@ -308,8 +311,9 @@ func quietEnd(err error) bool {
 	return err == nil
 }
 
-// Close stops accepting, lets every connection finish what it was asked and closes them. When ctx ends first, what is
-// still open is cut; the error is then ctx's. All goroutines of the listener have ended when Close returns.
+// Close stops accepting, lets every connection finish its pending requests, and closes them. If ctx is done first, the
+// remaining connections are force-closed and ctx's error is returned. All of the listener's goroutines have exited when
+// Close returns.
 func (l *Listener) Close(ctx context.Context) error {
 	l.mu.Lock()
 	first := !l.closed
@@ -320,7 +324,7 @@ func (l *Listener) Close(ctx context.Context) error {
 	conns := l.snapshot()
 	l.mu.Unlock()
 	if first {
-		_ = l.socket.Close() // a listener that is closed twice, or broken, is closed
+		_ = l.socket.Close() // an already closed or broken socket counts as closed
 	}
 	for _, c := range conns {
 		c.drain()
@@ -342,7 +346,7 @@ func (l *Listener) Close(ctx context.Context) error {
 	}
 	<-done
 	if len(conns) == 0 {
-		return nil // nothing was cut
+		return nil // nothing was force-closed
 	}
 	return ctx.Err()
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// Protocol names what a listener speaks; it matters only for the sentence told to those who speak something else.
+// Protocol names a listener's protocol. It is used only to report clients that use another one.
 type Protocol string
 
-// The protocols that [Sniff] can tell apart by their first bytes.
+// The protocols that [Sniff] can detect from their first bytes.
 const (
 	Kafka    Protocol = "Kafka"
 	RocketMQ Protocol = "RocketMQ"
@@ -21,41 +21,42 @@ const (
 	GRPC     Protocol = "gRPC"
 )
 
-// Nodes is what the nodes of a cluster speak with each other. Sniff does not know it, but tells the others from it.
+// Nodes is the protocol between the nodes of a cluster. Sniff does not detect it, but never mistakes it for another
+// protocol.
 const Nodes Protocol = "node-to-node"
 
-// Options are the bounds of one listener. Zero values mean the defaults of [DefaultOptions].
+// Options configures one listener. Zero values select the defaults of [DefaultOptions].
 type Options struct {
 	Name   string           // listener name, for logs: PLAINTEXT, ROCKETMQ, …
-	Speaks Protocol         // what clients should speak here; empty switches sniffing off
-	Ports  map[Protocol]int // where the other protocols live, for the sentence told to strays
+	Speaks Protocol         // expected client protocol; empty disables detection
+	Ports  map[Protocol]int // ports of the other protocols, for the wrong-protocol error
 
-	TLS       *TLSOptions // nil: connections are not secured
-	TLSAdvice string      // without TLS: what is told of who speaks it
-	LogIn     bool        // clients have to log in before they are served, which is for the handler to see to
+	TLS       *TLSOptions // nil disables TLS
+	TLSAdvice string      // advice for a client that uses TLS on a plaintext listener
+	LogIn     bool        // clients must authenticate first; the handler enforces this
 
-	MaxConnections      int // open connections in all
-	MaxConnectionsPerIP int // open connections from one address; see Listener.SetMaxConnections, too
+	MaxConnections      int // total open connections
+	MaxConnectionsPerIP int // open connections per address; see also Listener.SetMaxConnections
 
-	// Delay is how long a new connection of an address has to wait until it is served; nil: not at all.
+	// Delay returns how long a new connection from an address waits before it is served. Nil means no delay.
 	Delay func(netip.Addr) time.Duration
 
-	MaxFrameBytes    int   // a frame that claims more closes the connection
-	MaxInFlightBytes int64 // bytes of frames read and not yet released, over all connections of the listener
-	PacedBytes       int64 // of large frames are worked on at a time, while further ones wait for a moment; 0: none waits
+	MaxFrameBytes    int   // a larger frame closes the connection
+	MaxInFlightBytes int64 // bytes of frames read and not yet released, across all connections
+	PacedBytes       int64 // bytes of large frames processed at once; further frames wait briefly; 0 disables pacing
 
-	MaxQueuedReplies int   // replies queued on one connection, including those that still wait for their result
+	MaxQueuedReplies int   // replies queued on one connection, including unfinished deferred ones
 	MaxQueuedBytes   int64 // bytes of queued replies on one connection
 
-	IdleTimeout  time.Duration // a connection that begins no frame for so long, and is owed no reply, is closed
-	FrameTimeout time.Duration // every 64 KiB of a begun frame must arrive within this time
-	WriteTimeout time.Duration // every 1 MiB of a reply must be taken within this time
+	IdleTimeout  time.Duration // closes a connection without new frames or pending replies
+	FrameTimeout time.Duration // each 64 KiB of a started frame must arrive within this time
+	WriteTimeout time.Duration // each 1 MiB of a reply must be written within this time
 
 	Logger  *slog.Logger
-	Metrics *metrics.Registry // nil: counted, shown nowhere
+	Metrics *metrics.Registry // if nil, metrics are not exported
 }
 
-// DefaultOptions returns the bounds used where a field is zero. The frame size and the idle time are Kafka's
+// DefaultOptions returns the values used for zero fields. The frame size and idle timeout are Kafka's defaults
 // (socket.request.max.bytes, connections.max.idle.ms).
 func DefaultOptions() Options {
 	return Options{
@@ -95,7 +96,7 @@ func fill[T comparable](field *T, value T) {
 	}
 }
 
-// Validate names the first bound that makes no sense.
+// Validate returns an error for the first invalid option.
 func (o Options) Validate() error {
 	o = o.withDefaults()
 	for _, bound := range []struct {
@@ -113,11 +114,11 @@ func (o Options) Validate() error {
 		{"WriteTimeout", int64(o.WriteTimeout)},
 	} {
 		if bound.value <= 0 {
-			return fmt.Errorf("wire: %s must be above zero, it is %d", bound.name, bound.value)
+			return fmt.Errorf("wire: %s must be positive, got %d", bound.name, bound.value)
 		}
 	}
 	if int64(o.MaxFrameBytes) > o.MaxInFlightBytes {
-		return fmt.Errorf("wire: MaxFrameBytes %d is above MaxInFlightBytes %d: such a frame could never be read",
+		return fmt.Errorf("wire: MaxFrameBytes %d exceeds MaxInFlightBytes %d, so such a frame could never be read",
 			o.MaxFrameBytes, o.MaxInFlightBytes)
 	}
 	return nil

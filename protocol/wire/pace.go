@@ -9,25 +9,28 @@ import (
 )
 
 const (
-	// pacedFrom is the size from which on frames are paced. Smaller ones never wait.
+	// pacedFrom is the minimum size of a paced frame. Smaller frames never wait.
 	pacedFrom = 256 << 10
-	// paceReading is how long a frame that is being read keeps others waiting at most. One that takes longer has a slow client.
+	// paceReading is the longest that a frame holds its slot while being read. A frame that takes longer has a slow
+	// client.
 	paceReading = 100 * time.Millisecond
-	// paceServing is the same for one that has been read. It outlasts the stalls of a busy disk, in which more frames would only pile up. A shard that
-	// has lost its majority stalls for longer, and the frames for other shards have to get past it.
+	// paceServing is the longest that a frame holds its slot after it was read. It outlasts the stalls of a busy disk,
+	// during which more frames would only pile up. A shard that has lost its quorum stalls longer, and must not block
+	// frames for other shards.
 	paceServing = 500 * time.Millisecond
-	// pacePatience is how long a frame waits at most.
+	// paceMaxWait is the longest that a frame waits for a slot.
 	pacePatience = time.Second
 )
 
-// pacer leaves large frames in their sockets while the node has enough of them to work on. Read at once, each connection's next frame would only
-// wait in memory, and leave the processors' caches meanwhile. It bounds nothing: that is for the Budget.
+// pacer leaves large frames in their sockets while the node has enough of them to process. If read immediately, each
+// connection's next frame would only wait in memory and be evicted from the CPU caches. The pacer is not a hard limit;
+// the Budget is.
 type pacer struct {
 	limit int64
 	bytes *semaphore.Weighted
 }
 
-// newPacer returns nil for no limit.
+// newPacer returns nil if pacing is disabled.
 func newPacer(limit int64) *pacer {
 	if limit <= 0 {
 		return nil
@@ -35,7 +38,7 @@ func newPacer(limit int64) *pacer {
 	return &pacer{limit, semaphore.NewWeighted(limit)}
 }
 
-// admit waits until a frame is to be read, and returns its place, or nil if it has none.
+// admit waits until a frame may be read. It returns the frame's slot, or nil if the frame proceeds without one.
 func (p *pacer) admit(ctx context.Context, size int) *place {
 	if p == nil || size < pacedFrom {
 		return nil
@@ -51,7 +54,7 @@ func (p *pacer) admit(ctx context.Context, size int) *place {
 	return taken
 }
 
-// place is a frame's share of what a pacer lets in. Its methods may be called on nil.
+// pacerSlot is a frame's share of the pacer's capacity. Its methods may be called on nil.
 type place struct {
 	pacer  *pacer
 	weight int64
@@ -59,14 +62,14 @@ type place struct {
 	freed  atomic.Bool
 }
 
-// read says that the whole frame has come.
+// markRead records that the whole frame has arrived.
 func (p *place) read() {
 	if p != nil && p.late.Stop() {
 		p.late.Reset(paceServing)
 	}
 }
 
-// leave says that the frame has been served, or never will be.
+// release frees the slot once the frame is served or abandoned.
 func (p *place) leave() {
 	if p != nil {
 		p.late.Stop()

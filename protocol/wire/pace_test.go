@@ -12,9 +12,9 @@ import (
 func TestPacer(t *testing.T) {
 	const limit, large = 4 * pacedFrom, 2 * pacedFrom
 	for name, c := range map[string]struct {
-		before int           // large frames that came first
-		read   bool          // they have come whole
-		served time.Duration // each takes so long; 0: for ever
+		before int           // number of large frames admitted earlier
+		read   bool          // whether they were read completely
+		served time.Duration // time to serve each; 0 means forever
 		size   int
 		waits  time.Duration
 	}{
@@ -52,7 +52,8 @@ func TestPacer(t *testing.T) {
 	}
 }
 
-// A frame holds its place from when it is read until it is released, also if its client goes away halfway.
+// A frame holds its pacer slot from the start of reading until it is released, or until its client disconnects
+// mid-frame.
 func TestFramesGiveTheirPlaceBack(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, err := NewListener(nil, Options{PacedBytes: 2 * pacedFrom})
@@ -70,7 +71,7 @@ func TestFramesGiveTheirPlaceBack(t *testing.T) {
 		c := newConn(l, server)
 		go func() {
 			whole := frame(make([]byte, pacedFrom))
-			_, _ = client.Write(append(whole, whole[:pacedFrom/2]...)) // ReadFrame tells what has come
+			_, _ = client.Write(append(whole, whole[:pacedFrom/2]...)) // ReadFrame checks what arrived
 			_ = client.Close()
 		}()
 		f, err := c.ReadFrame()

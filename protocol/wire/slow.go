@@ -9,30 +9,30 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// Spending says where the time of one request went. The goroutines that serve the request fill it one after another.
+// RequestTiming is the time breakdown of one request. The goroutines that serve the request fill it in sequentially.
 type Spending struct {
-	// Asked is waiting that the client asked for, as a long poll does. It makes no request slow.
+	// RequestedWait is time that the client asked to wait, as in a long poll. It does not count towards a slow request.
 	Asked time.Duration
-	// Append is the slowest of the appends that the request brought.
+	// Append is the slowest of the request's appends.
 	Append
 }
 
-// Append is where the time of an append went.
+// Append is the time breakdown of one append.
 type Append struct {
 	Topic  string
 	Bytes  int
-	Queued time.Duration // until the log took it up
+	Queued time.Duration // until the log started to process it
 	Stored time.Duration // from then until it was synced, committed and applied
 }
 
-// Appended notes an append; the slowest one stays.
+// RecordAppend records an append, keeping only the slowest.
 func (s *Spending) Appended(a Append) {
 	if a.Queued+a.Stored > s.Queued+s.Stored {
 		s.Append = a
 	}
 }
 
-// Slow counts the requests that took too long, and writes a line about one of them a second. It is safe for concurrent use.
+// SlowLog counts slow requests and logs at most one per second. It is safe for concurrent use.
 type Slow struct {
 	after func() time.Duration
 	log   *slog.Logger
@@ -40,35 +40,35 @@ type Slow struct {
 	limit loglimit.Limit
 }
 
-// NewSlow makes a Slow for a protocol. Requests are slow that take longer than after says at that moment; with 0, or without after, none
-// are.
+// NewSlowLog returns a SlowLog for a protocol. A request is slow if it takes longer than the current result of after.
+// If after is nil or returns 0, no request is slow.
 func NewSlow(protocol string, after func() time.Duration, log *slog.Logger, r *metrics.Registry) *Slow {
 	if after == nil {
 		after = func() time.Duration { return 0 }
 	}
 	return &Slow{
 		after: after, log: log,
-		count: r.Counters("duolog_slow_requests_total", "Requests that took longer than slow.request.ms, asked-for waits left out.",
+		count: r.Counters("duolog_slow_requests_total", "Requests that took longer than slow.request.ms, excluding long-poll waits.",
 			"protocol").With(protocol),
 	}
 }
 
-// Served is a request that was answered.
+// CompletedRequest describes a request whose response is ready.
 type Served struct {
-	Name   string       // of its API
-	Client fmt.Stringer // who asked
+	Name   string       // API name
+	Client fmt.Stringer // sender of the request
 	Took   time.Duration
-	Turn   time.Duration // how much of it the answer waited for earlier ones of its connection
+	Turn   time.Duration // part of Took spent waiting for earlier responses on the connection
 	Spending
 }
 
-// Is says whether a request was slow, given how long it took and how much of that the client had asked for.
+// IsSlow reports whether a request was slow, given its duration and the part of it that the client asked to wait.
 func (s *Slow) Is(took, asked time.Duration) bool {
 	after := s.after()
 	return after > 0 && took-asked > after
 }
 
-// Look counts a request, and tells of it, if it was slow.
+// Observe counts and logs a request if it was slow.
 func (s *Slow) Look(r *Served) {
 	if !s.Is(r.Took, r.Asked) {
 		return
@@ -80,16 +80,16 @@ func (s *Slow) Look(r *Served) {
 	}
 	rest := r.Took - r.Asked - r.Turn - r.Queued - r.Stored
 	about := []any{
-		"request", r.Name, "client", r.Client, "took", round(r.Took - r.Asked), "behind_earlier_answers", round(r.Turn),
+		"request", r.Name, "client", r.Client, "took", round(r.Took - r.Asked), "response_queue", round(r.Turn),
 		"log_queue", round(r.Queued), "log_store", round(r.Stored), "elsewhere", round(max(rest, 0)),
 	}
 	if r.Topic != "" {
 		about = append(about, "topic", r.Topic, "bytes", r.Bytes)
 	}
-	s.log.Warn("slow request", append(about, "slow_since_last_line", skipped)...)
+	s.log.Warn("slow request", append(about, "suppressed", skipped)...)
 }
 
-// round shortens a time for the log. A short one stays apart from none at all.
+// round rounds a duration for the log, keeping short durations distinguishable from zero.
 func round(d time.Duration) time.Duration {
 	const step = 100 * time.Microsecond
 	if d < step {

@@ -13,7 +13,7 @@ import (
 
 func TestSlowRequestsAreToldOf(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		time.Sleep(time.Hour) // the clock of a bubble is not zero
+		time.Sleep(time.Hour) // move virtual time past its start
 		var lines bytes.Buffer
 		slow := NewSlow("kafka", func() time.Duration { return time.Second }, slog.New(slog.NewTextHandler(&lines, nil)), nil)
 		served := func(took, asked time.Duration) *Served {
@@ -31,15 +31,15 @@ func TestSlowRequestsAreToldOf(t *testing.T) {
 		for range 3 {
 			slow.Look(served(1500*time.Millisecond, 0))
 		}
-		const want = "request=Produce client=10.0.0.7:41 took=1.5s behind_earlier_answers=100ms log_queue=200ms log_store=1s " +
-			"elsewhere=200ms topic=orders bytes=70 slow_since_last_line=0"
+		const want = "request=Produce client=10.0.0.7:41 took=1.5s response_queue=100ms log_queue=200ms log_store=1s " +
+			"elsewhere=200ms topic=orders bytes=70 suppressed=0"
 		if text := lines.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, want) {
 			t.Fatalf("%s\nwant one line with %s", text, want)
 		}
 		lines.Reset()
 		time.Sleep(time.Second)
 		slow.Look(served(2*time.Second, 0))
-		if !strings.Contains(lines.String(), "slow_since_last_line=2") {
+		if !strings.Contains(lines.String(), "suppressed=2") {
 			t.Error(lines.String())
 		}
 		off := NewSlow("kafka", func() time.Duration { return -1 }, slog.New(slog.NewTextHandler(&lines, nil)), nil)

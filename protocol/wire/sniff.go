@@ -12,8 +12,8 @@ var httpMethods = [][]byte{
 	[]byte("CONN"), []byte("TRAC"),
 }
 
-// Sniff guesses from the first bytes of a connection what its client speaks. It needs four bytes for HTTP and TLS, and
-// twelve to tell Kafka from RocketMQ. sure is false where the bytes leave it open.
+// Sniff detects a client's protocol from the first bytes of its connection. It needs four bytes for HTTP and TLS, and
+// twelve to distinguish Kafka from RocketMQ. sure is false if the bytes are inconclusive.
 func Sniff(first []byte) (looks Protocol, sure bool) {
 	if len(first) < lengthBytes {
 		return "", false
@@ -42,11 +42,11 @@ func Sniff(first []byte) (looks Protocol, sure bool) {
 	return "", false
 }
 
-// looksLikeTLS: a record of a handshake, version 3.x.
+// looksLikeTLS matches a TLS handshake record of version 3.x.
 func looksLikeTLS(first []byte) bool { return first[0] == 0x16 && first[1] == 0x03 }
 
-// looksLikeRemoting: total length, then one byte of header encoding and three of header length, then a JSON object or a
-// binary header (RemotingCommand.decode in RocketMQ).
+// looksLikeRemoting matches a total length, one byte of header encoding, three bytes of header length, and then a JSON
+// object or a binary header (RemotingCommand.decode in RocketMQ).
 func looksLikeRemoting(first []byte, frame uint32) bool {
 	header := binary.BigEndian.Uint32(first[4:]) & 0xffffff
 	if header < 18 || frame < 4 || header > frame-4 {
@@ -61,15 +61,16 @@ func looksLikeRemoting(first []byte, frame uint32) bool {
 	return false
 }
 
-// looksLikeKafka: length, api key, api version. Kafka has fewer than a hundred keys and no version above 20.
+// looksLikeKafka matches a length, API key and API version. Kafka has fewer than a hundred keys and no version above
+// 20.
 func looksLikeKafka(first []byte, frame uint32) bool {
 	key, version := binary.BigEndian.Uint16(first[4:]), binary.BigEndian.Uint16(first[6:])
 	return frame >= 8 && frame < 1<<30 && key < 100 && version <= 20
 }
 
-// strangerSentence is the sentence of the error catalogue: what came, where it came, where to go.
+// wrongProtocolMessage names the detected protocol, the listener, and the port that the client should use.
 func (o Options) strangerSentence(looks Protocol) string {
-	sentence := fmt.Sprintf("these bytes look like %s on a %s listener (%s)", looks, o.Speaks, o.Name)
+	sentence := fmt.Sprintf("received what looks like %s on a %s listener (%s)", looks, o.Speaks, o.Name)
 	if looks == GRPC {
 		return sentence + "; " + GRPCAdvice(o.Ports)
 	}
@@ -82,12 +83,12 @@ func (o Options) strangerSentence(looks Protocol) string {
 	return sentence
 }
 
-// sayInHTTP tells a browser or curl in HTTP where it has landed.
+// writeHTTPError sends message as an HTTP 400 response, for browsers and curl.
 func (c *Conn) sayInHTTP(sentence string) {
 	text := sentence + "\n"
 	answer := fmt.Sprintf("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n"+
 		"Connection: close\r\n\r\n%s", len(text), text)
-	// The client may be gone; nothing hangs on this answer.
+	// Best effort: the client may have disconnected.
 	if c.socket.SetWriteDeadline(time.Now().Add(time.Second)) == nil {
 		_, _ = c.stream.Write([]byte(answer))
 	}

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// Sockets is a socket that accepts, and others whose connections come in as if by it: they share a Listener, with its name and its bounds.
-// Others may come and go while it accepts. Its address is that of the first.
+// Sockets merges several listening sockets into one net.Listener, so that they share a Listener with its name and
+// limits. Additional sockets can be added and closed while it accepts. Its address is that of the first socket.
 type Sockets struct {
 	net.Listener
 	accepted chan accepted
 	accept   sync.Once
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	others []net.Listener
 	closed chan struct{}
 	ended  bool
@@ -24,24 +24,24 @@ type accepted struct {
 	err  error
 }
 
-// NewSockets makes one of the first socket.
+// NewSockets returns a Sockets that contains only first.
 func NewSockets(first net.Listener) *Sockets {
 	return &Sockets{Listener: first, accepted: make(chan accepted), closed: make(chan struct{})}
 }
 
-// Add lets a socket's connections come in, too. It is closed at the latest with the first.
+// Add also accepts connections from other, which is closed together with the first socket at the latest.
 func (s *Sockets) Add(other net.Listener) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {
-		_ = other.Close() // nobody would accept from it
+		_ = other.Close() // s is already closed
 		return
 	}
 	s.others = append(s.others, other)
 	go s.take(other)
 }
 
-// take hands on what a socket accepts until it is closed.
+// forward passes on the connections that l accepts until l is closed.
 func (s *Sockets) take(l net.Listener) {
 	for {
 		conn, err := l.Accept()
@@ -52,14 +52,14 @@ func (s *Sockets) take(l net.Listener) {
 		case s.accepted <- accepted{conn, err}:
 		case <-s.closed:
 			if conn != nil {
-				_ = conn.Close() // nobody will serve it
+				_ = conn.Close() // s is closed, so it would not be served
 			}
 			return
 		}
 	}
 }
 
-// Accept waits for the next connection to any of them.
+// Accept waits for the next connection on any of the sockets.
 func (s *Sockets) Accept() (net.Conn, error) {
 	s.accept.Do(func() { go s.take(s.Listener) })
 	select {
@@ -70,7 +70,7 @@ func (s *Sockets) Accept() (net.Conn, error) {
 	}
 }
 
-// Close closes all of them.
+// Close closes all sockets.
 func (s *Sockets) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +80,7 @@ func (s *Sockets) Close() error {
 	}
 	err := s.Listener.Close()
 	for _, l := range s.others {
-		_ = l.Close() // it may have been closed before
+		_ = l.Close() // may already be closed
 	}
 	return err
 }

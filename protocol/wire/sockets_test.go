@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestSockets lets connections come in by several sockets as if by one, and one of them go.
+// TestSockets accepts connections from several sockets through one listener, and then closes one socket.
 func TestSockets(t *testing.T) {
 	var sockets [3]net.Listener
 	for i := range sockets {
@@ -28,7 +28,7 @@ func TestSockets(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_, _ = c.Write([]byte{1}) // who misses it fails below
+			_, _ = c.Write([]byte{1}) // a lost write fails the test below
 			_ = c.Close()
 		}
 	}()
@@ -38,7 +38,7 @@ func TestSockets(t *testing.T) {
 		if err != nil {
 			return false
 		}
-		defer func() { _ = c.Close() }() // it was only tried
+		defer func() { _ = c.Close() }() // only a probe
 		b, _ := io.ReadAll(c)
 		return len(b) == 1
 	}

@@ -3,11 +3,11 @@ package wire
 import "net"
 
 const (
-	// writeBytes is the most that is written under one deadline.
+	// writeBytes is the maximum number of bytes written under one deadline.
 	writeBytes = 1 << 20
-	// Pieces below joinBelow are copied together: each would take a place in the system call, or a TLS record, of its own.
+	// Buffers smaller than joinBelow are coalesced, because each would need its own iovec or TLS record.
 	joinBelow = 2 << 10
-	// joinedBytes is the room for the copies of one step.
+	// joinedBytes is the capacity for coalesced buffers in one step.
 	joinedBytes = 64 << 10
 )
 
@@ -15,11 +15,11 @@ const (
 type step struct {
 	pieces net.Buffers
 	size   int
-	joined []byte // its capacity does not change
-	run    int    // how many bytes at the end of joined are the last piece
+	joined []byte // never reallocated
+	run    int    // length of the last piece, if it lies at the end of joined
 }
 
-// add takes as much of a piece as there is room for, and returns the rest.
+// add adds as much of piece as fits and returns the rest.
 func (s *step) add(piece []byte) (rest []byte) {
 	n := min(len(piece), writeBytes-s.size)
 	switch {
@@ -39,7 +39,7 @@ func (s *step) add(piece []byte) (rest []byte) {
 	return piece[n:]
 }
 
-// reset makes room for the next step, and lets go of the pieces.
+// reset empties the step and drops its references to the pieces.
 func (s *step) reset() {
 	clear(s.pieces)
 	*s = step{pieces: s.pieces[:0], joined: s.joined[:0]}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// recordingSocket keeps what is written. It is no TCP socket, so each piece is a write.
+// recordingSocket records written bytes. It is not a TCP socket, so each piece is a separate write.
 type recordingSocket struct {
 	net.Conn
 	bytes         []byte
@@ -25,13 +25,14 @@ func (r *recordingSocket) SetWriteDeadline(time.Time) error {
 	return nil
 }
 
-// A reply of 3 MB leaves whole and in few steps, whatever its pieces are. Java's producer makes batches of up to 16 KiB.
+// A 3 MB reply is written intact and in few steps, for any piece sizes. The Java producer creates batches of up to 16
+// KiB.
 func TestLargeRepliesLeaveInFewSteps(t *testing.T) {
 	want := make([]byte, 3e6)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
 	for _, tc := range []struct {
-		sizes         []int // of the pieces, in turns
-		steps, writes int   // at most
+		sizes         []int // piece sizes, used cyclically
+		steps, writes int   // upper limits
 	}{
 		{[]int{3e6}, 3, 4},
 		{[]int{16 << 10}, 3, 190},

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Stream gives the connection to a handler that reads and writes it by itself, after a look at what its client speaks. The handler sees by Draining when
-// it should end it. Close cuts it like any other.
+// Stream checks the client's protocol and hands the connection to a handler that reads and writes it directly. The
+// handler should finish when Draining is closed. Close still closes the connection.
 func (c *Conn) Stream() (net.Conn, error) {
 	if err := c.awaitFirstByte(); err != nil {
 		return nil, err
@@ -31,7 +31,7 @@ func (c *Conn) Stream() (net.Conn, error) {
 	return &stream{Conn: &begun{Conn: c.stream, first: first}, count: &c.listener.count}, c.socket.SetDeadline(time.Time{})
 }
 
-// stream counts the bytes of a connection that is no more read in frames.
+// stream counts the bytes of a connection that is not read in frames.
 type stream struct {
 	net.Conn
 	count *counters

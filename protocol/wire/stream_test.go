@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestStream: a handler that reads by itself gets all bytes, those of other protocols do not reach it, and a listener that closes leaves it to the handler when
-// to end.
+// TestStream checks that a stream handler receives all bytes, that other protocols do not reach it, and that a closing
+// listener lets the handler decide when to finish.
 func TestStream(t *testing.T) {
 	began, served := make(chan struct{}), make(chan string, 1)
 	d := open(t, Options{Speaks: GRPC, Ports: map[Protocol]int{Kafka: 9092}}, func(c *Conn) error {
@@ -29,7 +29,7 @@ func TestStream(t *testing.T) {
 	if _, err := io.ReadAll(stranger); err != nil {
 		t.Error(err)
 	}
-	bubble.Eventually(t, func() bool { // the line follows the end of the connection
+	bubble.Eventually(t, func() bool { // logged after the connection closes
 		return strings.Contains(d.log.String(), "these bytes look like Kafka on a gRPC listener (TEST); try port 9092")
 	})
 	client := d.dial(t)

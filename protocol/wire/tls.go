@@ -14,20 +14,21 @@ import (
 	"time"
 )
 
-// TLSOptions secure the connections of a listener's clients.
+// TLSOptions configures TLS for a listener's clients.
 type TLSOptions struct {
-	// Config returns what a connection goes by that begins now. The listener may change it.
+	// Config returns the configuration for a new connection. The listener may modify it.
 	Config func(*tls.ClientHelloInfo) (*tls.Config, error)
-	// Principal says who a client is that shows this certificate. Nil: nobody is asked for one.
+	// Principal maps a client certificate to a principal. It is nil if client certificates are not requested.
 	Principal func(*x509.Certificate) (string, error)
-	// Optional lets clients in that speak without TLS, at the same port.
+	// Optional also accepts plaintext clients on the same port.
 	Optional bool
 }
 
-// handshakeRecord is the first byte of who speaks TLS. As that of a frame's length it would claim more than any listener takes.
+// handshakeRecord is the first byte of a TLS connection. As the first byte of a length prefix, it would exceed every
+// listener's frame limit.
 const handshakeRecord = 0x16
 
-// secure shakes hands where the listener speaks TLS. It comes before everything else that is read of a connection.
+// secure performs the TLS handshake if the listener uses TLS. It runs before anything else is read from the connection.
 func (c *Conn) secure() error {
 	o := c.listener.opts.TLS
 	if o == nil {
@@ -67,7 +68,8 @@ func (c *Conn) secure() error {
 	return nil
 }
 
-// configFor lets clients of gRPC speak it, so that they can be told what is wrong. They leave where it is not agreed on.
+// configFor negotiates HTTP/2 with gRPC clients, so that they can receive an error status. They disconnect if it is not
+// negotiated.
 func (t *TLSOptions) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	config, err := t.Config(hello)
 	if err == nil && slices.Contains(hello.SupportedProtos, "h2") && !slices.Contains(hello.SupportedProtos, "http/1.1") {
@@ -76,7 +78,7 @@ func (t *TLSOptions) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) 
 	return config, err
 }
 
-// refusePlain ends the connection of who speaks without TLS where it is asked for.
+// rejectPlaintext rejects a plaintext client on a listener that requires TLS.
 func (c *Conn) refusePlain() error {
 	for len(c.in.buffered()) < lengthBytes {
 		if err := c.readMore(c.listener.opts.FrameTimeout); err != nil {
@@ -84,14 +86,14 @@ func (c *Conn) refusePlain() error {
 		}
 	}
 	o := &c.listener.opts
-	sentence := fmt.Sprintf("a client speaks without TLS, and listener %s takes none: set the client to %s", o.Name, o.howToSecure())
+	sentence := fmt.Sprintf("plaintext client on listener %s, which requires TLS: configure the client with %s", o.Name, o.howToSecure())
 	if looks, sure := Sniff(c.in.buffered()); sure && looks == HTTP {
 		c.sayInHTTP(sentence)
 	}
 	return fmt.Errorf("%w: %s", ErrStranger, sentence)
 }
 
-// howToSecure is what clients of the listener call TLS.
+// clientTLSSetting returns the client setting that enables TLS for this listener's protocol.
 func (o *Options) howToSecure() string {
 	if o.Speaks == RocketMQ {
 		return "tls.enable=true"
@@ -99,21 +101,20 @@ func (o *Options) howToSecure() string {
 	return "security.protocol=SSL"
 }
 
-// explainHandshake says in words of operators why a client is not let in, or does not come in.
+// explainHandshake turns a handshake error into a message for operators.
 func explainHandshake(err error) string {
 	var refused *tls.CertificateVerificationError
 	var alert *net.OpError
 	switch {
 	case errors.As(err, &refused) && len(refused.UnverifiedCertificates) > 0:
 		c := refused.UnverifiedCertificates[0]
-		return fmt.Sprintf("the client's certificate, of %s, is refused: %v", c.Subject, refused.Err)
+		return fmt.Sprintf("client certificate of %s rejected: %v", c.Subject, refused.Err)
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		return fmt.Sprintf("the client refuses this node's certificate, or its way of TLS (%v); does it trust the certificate's authority, "+
-			"and is the certificate for the host by which the client connects?", alert.Err)
+		return fmt.Sprintf("client rejected this node's certificate or TLS parameters (%v); check that the client trusts the certificate's CA and that the certificate matches the host name the client uses", alert.Err)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return "the client broke off; it may not trust this node's certificate"
+		return "client closed the connection; it may not trust this node's certificate"
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return "the client did not finish in time"
+		return "handshake timed out"
 	}
 	return err.Error()
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// shown is what a side of a connection shows, as crypto/tls has it, from an authority that both know.
+// tlsIdentity is one side's certificate and the pool of the CA that both sides trust.
 type shown struct {
 	own   tls.Certificate
 	roots *x509.CertPool
@@ -56,7 +56,8 @@ func dialTLS(t *testing.T, d door, config *tls.Config) (*tls.Conn, error) {
 	return c, err
 }
 
-// TestFramesByTLS: frames of every size come back whole, and a connection that the listener ends is ended in TLS, too.
+// TestFramesOverTLS checks that frames of every size are echoed intact, and that the listener sends close_notify when
+// it closes a connection.
 func TestFramesByTLS(t *testing.T) {
 	one := show(t, found(t), "node")
 	d := open(t, Options{TLS: one.server(tls.NoClientCert), MaxQueuedBytes: 1 << 30}, echo)
@@ -86,7 +87,8 @@ func found(t *testing.T) *authority.Authority {
 	return ca
 }
 
-// TestWhoClientsAre: the certificate says so, if its authority is trusted; who shows none is nobody.
+// TestCertificatePrincipal checks that a trusted certificate determines the principal, and that a client without one is
+// anonymous.
 func TestWhoClientsAre(t *testing.T) {
 	ca, other := found(t), found(t)
 	node, alice, mallory, stranger := show(t, ca, "node"), show(t, ca, "alice"), show(t, ca, "mallory"), show(t, other, "alice")
@@ -100,7 +102,7 @@ func TestWhoClientsAre(t *testing.T) {
 		what  string
 		asks  tls.ClientAuthType
 		shows []tls.Certificate
-		want  string // the principal, or what the log says
+		want  string // the principal, or the expected log text
 	}{
 		{"none is asked for", tls.NoClientCert, []tls.Certificate{alice.own}, Anonymous},
 		{"none is needed", tls.VerifyClientCertIfGiven, nil, Anonymous},
@@ -118,7 +120,7 @@ func TestWhoClientsAre(t *testing.T) {
 			}
 			config := &tls.Config{RootCAs: node.roots, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &shows, nil }}
 			c, err := dialTLS(t, d, config)
-			must.OK(t, err) // TLS 1.3 tells a client after its last word whether that was taken
+			must.OK(t, err) // in TLS 1.3, a client learns of a rejection only after its handshake completes
 			_, _ = c.Write(frame([]byte("who am I?")))
 			if strings.HasPrefix(test.want, "User:") {
 				if got := mustRead(t, c, len(test.want)); string(got) != test.want {
@@ -134,7 +136,8 @@ func TestWhoClientsAre(t *testing.T) {
 	}
 }
 
-// TestWithAndWithoutTLS: who comes the wrong way is told of in the log, with what to change, and where both ways are open each is served.
+// TestWithAndWithoutTLS checks that a TLS mismatch is logged with the setting to change, and that optional TLS serves
+// both kinds of client.
 func TestWithAndWithoutTLS(t *testing.T) {
 	node := show(t, found(t), "node")
 	secured := node.server(tls.NoClientCert)
@@ -147,7 +150,7 @@ func TestWithAndWithoutTLS(t *testing.T) {
 		what    string
 		options Options
 		dial    func(*testing.T, door) (net.Conn, error)
-		want    string // in the log; "": it is served
+		want    string // expected log text; empty if the client is served
 	}{
 		{"plain at TLS", Options{Speaks: Kafka, TLS: secured}, plain, "a client speaks without TLS, and listener TEST takes none: set the client to security.protocol=SSL"},
 		{"TLS at plain", Options{Speaks: Kafka, TLSAdvice: "do without"}, byTLS, "these bytes look like TLS on a Kafka listener (TEST); do without"},

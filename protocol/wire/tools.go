@@ -2,16 +2,17 @@ package wire
 
 import "bytes"
 
-// toolsPreface is what our own tools send first on a connection to a listener for Kafka's clients where they go on in RocketMQ's protocol: a
-// node may have no other listener. To Kafka it is a frame that no client sends, and RocketMQ's clients, which don't know it, are told that they
-// use the wrong port.
+// toolsPreface is sent first by duolog's tools to use the RocketMQ protocol on a Kafka listener, which may be a node's
+// only listener. No Kafka client sends these bytes. RocketMQ clients do not send them either, and still get the
+// wrong-port error.
 var toolsPreface = []byte("duolog tools")
 
-// ToolsPreface is that preface, to be written before anything else.
+// ToolsPreface returns the preface, which must be written before anything else.
 func ToolsPreface() []byte { return bytes.Clone(toolsPreface) }
 
-// TakeToolsPreface waits for the first bytes of a connection. If they are the preface, it takes them, and the client may speak RocketMQ's protocol
-// on this connection. It comes before the first ReadFrame, whose errors it has.
+// TakeToolsPreface waits for the first bytes of a connection. If they are the preface, it consumes them, and the client
+// may use the RocketMQ protocol on this connection. It must be called before the first ReadFrame and returns the same
+// errors.
 func (c *Conn) TakeToolsPreface() (bool, error) {
 	if err := c.awaitFirstByte(); err != nil {
 		return false, err

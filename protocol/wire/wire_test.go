@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// door is a listener under test with its log.
+// testListener is a listener under test, with its log.
 type door struct {
 	*Listener
 	log *logtext.Text
@@ -91,10 +91,10 @@ func mustRead(t *testing.T, c net.Conn, n int) []byte {
 	return b
 }
 
-// mustBeCut waits until the server closes the connection and returns what it said before.
+// mustBeClosed waits until the server closes the connection and returns the bytes that it sent.
 func mustBeCut(t *testing.T, c net.Conn) string {
 	t.Helper()
-	b, _ := io.ReadAll(c) // a reset is a cut too
+	b, _ := io.ReadAll(c) // a reset also counts as closed
 	return string(b)
 }
 
@@ -109,7 +109,7 @@ func TestFramesOfEverySizeComeBackWhole(t *testing.T) {
 			t.Fatalf("size %d: body differs", size)
 		}
 	}
-	bubble.Eventually(t, func() bool { return d.Budget().Used() == 0 }) // the last frame is released after it was answered
+	bubble.Eventually(t, func() bool { return d.Budget().Used() == 0 }) // the last frame is released after its reply
 }
 
 func TestPipelinedFramesInOneWrite(t *testing.T) {
@@ -167,7 +167,8 @@ func TestStrangersAreToldWhereToGo(t *testing.T) {
 	}
 }
 
-// TestToolsPreface: who sends it, in however many pieces, goes on as a tool does; what anybody else sends stays whole.
+// TestToolsPreface checks that the preface is recognized however it is split, and that other clients' bytes are left
+// intact.
 func TestToolsPreface(t *testing.T) {
 	request := append([]byte{0, 0, 0, 100, 0, 0, 0, 96}, `{"code":105,"flag":0`+strings.Repeat(" ", 76)...)
 	for name, tc := range map[string]struct {
@@ -205,7 +206,7 @@ func TestToolsPreface(t *testing.T) {
 
 func TestLimitsOnConnections(t *testing.T) {
 	for name, o := range map[string]Options{
-		"in all":      {MaxConnections: 2},
+		"total":       {MaxConnections: 2},
 		"per address": {MaxConnectionsPerIP: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -354,7 +355,7 @@ func TestCloseCutsWhenTimeIsUp(t *testing.T) {
 	mustBeCut(t, c)
 }
 
-// A reply that its sender writes itself keeps its place, and what is queued meanwhile follows it.
+// A reply that its sender writes directly keeps its order: replies queued meanwhile follow it.
 func TestBorrowedRepliesKeepTheirPlace(t *testing.T) {
 	large := bytes.Repeat([]byte("a"), 3*writeBytes)
 	d := open(t, Options{MaxQueuedBytes: 1 << 30}, func(c *Conn) error {

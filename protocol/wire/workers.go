@@ -5,29 +5,29 @@ import (
 	"sync"
 )
 
-// workers is a pool of goroutines for short work, such as an answer that has to be waited for. A goroutine that is done waits for more work:
-// a new one has a small stack, and letting that grow costs more than most answers do. Goroutines that only a burst has needed end.
+// workers is a pool of goroutines for short tasks, such as waiting for a response. Goroutines are reused because
+// growing a new goroutine's stack costs more than most tasks. Goroutines that only a burst needed exit later.
 type workers struct {
 	working sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	idle  []chan func()
 	ended bool
-	runs  int // since letGo has looked
-	spare int // the fewest idle ones since then, the one that was needed left out
+	runs  int // runs since the last shrink
+	spare int // minimum number of idle goroutines since then, excluding the one about to be used
 }
 
-// maxIdle bounds the goroutines of a listener that wait for something to do.
+// maxIdle limits the idle goroutines of a listener.
 const maxIdle = 256
 
-// lookRuns is how many runs it takes to say that a goroutine is not needed.
+// shrinkRuns is the number of runs after which a goroutine that stayed idle is stopped.
 const lookRuns = 1 << 14
 
 func (w *workers) run(f func()) {
 	w.mu.Lock()
 	w.letGo()
 	if n := len(w.idle); n > 0 {
-		latest := w.idle[n-1] // its stack is the warmest
+		latest := w.idle[n-1] // its stack is most likely to be cached
 		w.idle = w.idle[:n-1]
 		w.mu.Unlock()
 		latest <- f
@@ -38,7 +38,7 @@ func (w *workers) run(f func()) {
 	go w.work(f)
 }
 
-// letGo ends the goroutines that were idle all the time. It needs mu.
+// shrink stops the goroutines that stayed idle for the last shrinkRuns runs. The caller must hold mu.
 func (w *workers) letGo() {
 	w.spare = min(w.spare, max(len(w.idle)-1, 0))
 	if w.runs++; w.runs < lookRuns {
@@ -60,7 +60,7 @@ func (w *workers) work(f func()) {
 	}
 }
 
-// rest waits for work; nil is the end.
+// awaitTask waits for the next task. It returns nil if the goroutine should exit.
 func (w *workers) rest(next chan func()) func() {
 	w.mu.Lock()
 	if w.ended || len(w.idle) == maxIdle {
@@ -72,7 +72,7 @@ func (w *workers) rest(next chan func()) func() {
 	return <-next
 }
 
-// end lets the goroutines go, when nothing more will be run.
+// stop stops all goroutines. No tasks may be submitted afterwards.
 func (w *workers) end() {
 	w.mu.Lock()
 	w.ended = true

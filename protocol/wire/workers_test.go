@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Whatever the pool is given runs at once, however many are busy. It keeps some idle goroutines, few after a while, and none when it ends.
+// Every task starts immediately, however many are running. The pool keeps some idle goroutines, shrinks over time, and
+// has none after it stops.
 func TestWorkers(t *testing.T) {
 	var c workers
 	for range 3 {
@@ -17,7 +18,7 @@ func TestWorkers(t *testing.T) {
 		for range many {
 			c.run(func() {
 				all.Done()
-				all.Wait() // for everybody to run at the same time
+				all.Wait() // until all tasks run concurrently
 				done.Done()
 			})
 		}
@@ -28,7 +29,7 @@ func TestWorkers(t *testing.T) {
 			c.mu.Unlock()
 		}
 	}
-	for range 2 * lookRuns { // one after another
+	for range 2 * lookRuns { // sequentially
 		done := make(chan struct{})
 		c.run(func() { close(done) })
 		<-done

@@ -14,39 +14,40 @@ import (
 	"github.com/duolog/duolog/internal/nowait"
 )
 
-// Deferred makes a reply when its turn has come; it may wait. It may append to scratch, an empty slice that lives as long as
-// the writer, and return that among the pieces. An error closes the connection.
+// Deferred builds a reply when it reaches the head of the queue, and may block. It may append to scratch, an empty
+// slice that lives as long as the writer, and return it among the pieces. An error closes the connection.
 type Deferred func(scratch []byte) (Reply, error)
 
-// Reply is what a Deferred makes. No pieces mean that no reply is owed after all. Done, where set, is called when the pieces have
-// left or never will: the memory they lie in is free again.
+// Reply is the result of a Deferred. With no pieces, nothing is sent. Done, if set, is called once the pieces are
+// written or discarded, so that their memory can be reused.
 type Reply struct {
 	Pieces net.Buffers
 	Done   func()
 }
 
-// queued is one reply: bytes that are ready, or a promise of them.
+// queued is one reply, either ready or deferred.
 type queued struct {
 	bytes    net.Buffers
 	done     func() // see Reply
 	deferred Deferred
-	frame    Frame // released when the reply is made, or never will be
+	frame    Frame // released when the reply is built or discarded
 	size     int64
 }
 
-// Replies up to copyBytes are gathered in the write buffer; larger ones are written in steps.
+// Replies up to copyBytes are coalesced in the write buffer; larger ones are written in steps.
 const copyBytes = 16 << 10
 
-// Send queues a reply that is ready. It waits while the queue is over its bounds, at most until the writer finds that
-// the client does not read. The bytes belong to the connection from now on.
+// Send queues a ready reply and takes ownership of bytes. It blocks while the queue is full, at most until the writer
+// times out on a client that does not read.
 //
-// Errors: ErrSlowReader, ErrClosed, or what broke the socket.
+// Errors: ErrSlowReader, ErrClosed, or a socket error.
 func (c *Conn) Send(bytes ...[]byte) error {
 	return c.enqueue(queued{bytes: bytes, size: sizeOf(bytes)}, true)
 }
 
-// SendBorrowed is Send for bytes that belong to the connection until done is called: when they have left. If they never will, done
-// may not be called at all. Where no other reply is being written, the caller writes them itself, while its processor has them in its cache.
+// SendBorrowed is like Send, but returns ownership of bytes by calling done once they are written. If they are never
+// written, done may not be called. If no other reply is being written, the caller writes them itself, while they are
+// still in its CPU cache.
 func (c *Conn) SendBorrowed(done func(), bytes ...[]byte) error {
 	q := queued{bytes: bytes, done: done, size: sizeOf(bytes)}
 	if !c.becomeWriter(q.size) {
@@ -66,7 +67,7 @@ func (c *Conn) SendBorrowed(done func(), bytes ...[]byte) error {
 	return err
 }
 
-// becomeWriter lets the caller write one reply of so many bytes, if nobody writes.
+// becomeWriter makes the caller the writer for one reply of the given size, unless a write is in progress.
 func (c *Conn) becomeWriter(size int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +78,7 @@ func (c *Conn) becomeWriter(size int64) bool {
 	return true
 }
 
-// leaveWriting follows becomeWriter. What was queued meanwhile is for the writer goroutine.
+// leaveWriting undoes becomeWriter and starts the writer goroutine for replies queued in the meantime.
 func (c *Conn) leaveWriting() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,21 +88,21 @@ func (c *Conn) leaveWriting() {
 	c.wakeWaiting()
 }
 
-// startWriter needs mu.
+// startWriter starts the writer goroutine. The caller must hold mu.
 func (c *Conn) startWriter() {
 	c.writing = true
 	c.listener.running.Add(1)
 	c.listener.workers.run(c.writer)
 }
 
-// TrySend is Send for messages that nobody waits for: ErrQueueFull at once instead of waiting.
+// TrySend is like Send, but returns ErrQueueFull instead of blocking. It is for unsolicited messages.
 func (c *Conn) TrySend(bytes ...[]byte) error {
 	return c.enqueue(queued{bytes: bytes, size: sizeOf(bytes)}, false)
 }
 
-// SendDeferred queues a reply whose bytes come when its turn has come. Replies leave in the order of these calls, so a
-// reply that waits holds back those behind it, which is Kafka's order. It waits for room as Send does. The frame that is
-// answered is released when the reply is made, or when it never will be.
+// SendDeferred queues a reply that is built when it reaches the head of the queue. Replies are sent in call order, so a
+// waiting reply holds back later ones, as Kafka requires. Like Send, it blocks while the queue is full. The request's
+// frame f is released when the reply is built or discarded.
 func (c *Conn) SendDeferred(f Frame, reply Deferred) error {
 	err := c.enqueue(queued{deferred: reply, frame: f}, true)
 	if err != nil {
@@ -110,7 +111,7 @@ func (c *Conn) SendDeferred(f Frame, reply Deferred) error {
 	return err
 }
 
-// Queued counts the replies that are queued or being made or written.
+// Queued returns the number of replies that are queued, being built or being written.
 func (c *Conn) Queued() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,7 +138,7 @@ func (c *Conn) enqueue(q queued, wait bool) error {
 		}
 		room := c.room
 		c.mu.Unlock()
-		<-room // closed by the writer, which always ends: every write has a deadline
+		<-room // closed by the writer, which always finishes because every write has a deadline
 		c.mu.Lock()
 	}
 	defer c.mu.Unlock()
@@ -150,24 +151,25 @@ func (c *Conn) enqueue(q queued, wait bool) error {
 	return nil
 }
 
-// hasRoom: one reply is always taken, however large, or it could never leave.
+// hasCapacity reports whether a reply fits in the queue. An empty queue accepts any size, or a large reply could never
+// be sent.
 func (c *Conn) hasRoom(size int64) bool {
 	o := &c.listener.opts
 	return c.owed == 0 || c.owed < o.MaxQueuedReplies && c.queuedBytes+size <= o.MaxQueuedBytes
 }
 
-// writeBuffer gathers small replies into one write.
+// writeBuffer coalesces small replies into one write.
 type writeBuffer struct {
 	bytes   []byte
 	scratch []byte      // for Deferred
-	pieces  net.Buffers // for the steps of large replies; empty
+	pieces  net.Buffers // reused for the steps of large replies; empty between them
 }
 
 var writeBuffers = sync.Pool{New: func() any {
 	return &writeBuffer{bytes: make([]byte, 0, copyBytes), scratch: make([]byte, 0, copyBytes)}
 }}
 
-// write is the writer goroutine: it writes until the queue is empty, then ends and leaves no buffer behind.
+// write is the writer goroutine. It writes until the queue is empty, then exits and returns its buffer to the pool.
 func (c *Conn) write() {
 	defer c.listener.running.Done()
 	buf := writeBuffers.Get().(*writeBuffer)
@@ -175,7 +177,7 @@ func (c *Conn) write() {
 	buf.bytes = buf.bytes[:0]
 	for {
 		if len(buf.bytes) > 0 && c.nothingQueued() {
-			runtime.Gosched() // one commit answers many requests: their replies come now, and share a write
+			runtime.Gosched() // one commit completes many requests; yield so that their replies share a write
 		}
 		q, more := c.nextQueued(len(buf.bytes) > 0)
 		if !more {
@@ -194,7 +196,8 @@ func (c *Conn) nothingQueued() bool {
 	return len(c.queue) == 0
 }
 
-// nextQueued takes the next reply. With an empty queue it asks for a flush first (an empty reply), then ends writing.
+// nextQueued dequeues the next reply. If the queue is empty, it first requests a flush by returning an empty reply, and
+// then stops the writer.
 func (c *Conn) nextQueued(buffered bool) (q queued, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -216,7 +219,8 @@ func (c *Conn) nextQueued(buffered bool) (q queued, more bool) {
 	return q, true
 }
 
-// writeOne writes one reply, or flushes when given the empty one. Before a reply that may wait, it flushes.
+// writeOne writes one reply, or flushes if the reply is empty. It also flushes before a deferred reply, which may
+// block.
 func (c *Conn) writeOne(buf *writeBuffer, q queued) error {
 	if q.deferred == nil && q.bytes == nil {
 		return c.flush(buf)
@@ -249,7 +253,7 @@ func (c *Conn) writeOne(buf *writeBuffer, q queued) error {
 	return err
 }
 
-// callDeferred turns a panic into the end of one connection, as Listener.handle does for the reading side.
+// callDeferred turns a panic into an error that closes one connection, as Listener.handle does for the read side.
 func callDeferred(reply Deferred, scratch []byte) (made Reply, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -259,7 +263,7 @@ func callDeferred(reply Deferred, scratch []byte) (made Reply, err error) {
 	return reply(scratch)
 }
 
-// gather copies a small reply into the buffer, and writes a large one.
+// gather copies a small reply into the buffer, or writes a large one.
 func (c *Conn) gather(buf *writeBuffer, pieces net.Buffers) error {
 	size := sizeOf(pieces)
 	if size > copyBytes {
@@ -276,7 +280,7 @@ func (c *Conn) gather(buf *writeBuffer, pieces net.Buffers) error {
 	return nil
 }
 
-// writeLarge writes what is buffered and all pieces, in steps that each have their own deadline.
+// writeLarge writes the buffered bytes and all pieces, in steps that each have their own deadline.
 func (c *Conn) writeLarge(buf *writeBuffer, pieces net.Buffers) error {
 	var block memory.Block
 	s := step{pieces: buf.pieces, joined: block.Allocate(joinedBytes)[:0]}
@@ -285,7 +289,7 @@ func (c *Conn) writeLarge(buf *writeBuffer, pieces net.Buffers) error {
 		block.Release()
 		buf.bytes, buf.pieces = buf.bytes[:0], s.pieces
 	}()
-	s.add(buf.bytes) // an empty step has room for it
+	s.add(buf.bytes) // always fits in an empty step
 	for _, piece := range pieces {
 		for piece = s.add(piece); len(piece) > 0; piece = s.add(piece) {
 			if err := c.writeStep(s.pieces); err != nil {
@@ -331,8 +335,8 @@ func (c *Conn) wrote(n int64, err error) error {
 	return err
 }
 
-// endWriting refuses further replies, releases the frames of those that will never leave, and wakes who waits for room.
-// Called under mu; the first cause stays.
+// endWriting rejects further replies, releases the frames of discarded ones, and wakes blocked senders. The first cause
+// is kept. The caller must hold mu.
 func (c *Conn) endWriting(cause error) {
 	if c.writeErr == nil {
 		c.writeErr = cause
@@ -351,7 +355,7 @@ func (c *Conn) wakeWaiting() {
 	}
 }
 
-// awaitWritten waits until every queued reply has left or the connection is closed.
+// awaitWritten waits until every queued reply is written or the connection is closed.
 func (c *Conn) awaitWritten() {
 	for {
 		c.mu.Lock()
