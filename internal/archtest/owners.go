@@ -29,6 +29,7 @@ var owners = []owner{
 	{prefix: "go.yaml.in/yaml", homes: []string{"cmd/duolog"}, tests: true},
 	{prefix: "golang.org/x/text", homes: []string{"internal/charset"}, tests: true},
 	{prefix: "software.sslmate.com/src/go-pkcs12", homes: []string{"internal/certificates"}},
+	{prefix: "github.com/go-jose/go-jose", homes: []string{"internal/tokens"}},
 	{prefix: "github.com/youmark/pkcs8", homes: []string{"internal/certificates"}},
 	{prefix: "google.golang.org/grpc", homes: []string{"rocketcompat/grpcapi", "cmd/duolog/workload"}, tests: true},
 }

@@ -3,10 +3,7 @@ package tokens
 import (
 	"crypto"
 	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rsa"
-	_ "crypto/sha256" // for crypto.Hash
-	_ "crypto/sha512"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -16,17 +13,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
+
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// fetchedKeys is the outcome of the last attempt to fetch the keys. It does not change.
+// fetchedKeys is the immutable result of the last fetch.
 type fetchedKeys struct {
-	keys map[string]crypto.PublicKey // the old ones stay while new ones can't be had
+	keys map[string]crypto.PublicKey // kept from the previous fetch if this one failed
 	at   time.Time
 	err  error
 }
 
-// find looks a key up. A token that names none is good for a set of one key.
+// find returns the key with this id. A token without a key id matches a set of exactly one key.
 func (f *fetchedKeys) find(id string) (crypto.PublicKey, bool) {
 	if id == "" && len(f.keys) == 1 {
 		for _, key := range f.keys {
@@ -37,7 +36,8 @@ func (f *fetchedKeys) find(id string) (crypto.PublicKey, bool) {
 	return key, ok
 }
 
-// key finds the key that a token names. A token with a known key never waits for another one's fetch: anybody can start one.
+// key returns the key that a token names. A token with a known key never waits for a fetch that another token started,
+// because unauthenticated clients can start one.
 func (c *Checker) key(id string) (crypto.PublicKey, error) {
 	last := c.last.Load()
 	if key, known := last.find(id); !known {
@@ -46,7 +46,7 @@ func (c *Checker) key(id string) (crypto.PublicKey, error) {
 		return key, nil
 	}
 	defer c.fetching.Unlock()
-	if last = c.last.Load(); c.opts.Now().Sub(last.at) >= leastAge {
+	if last = c.last.Load(); c.opts.Now().Sub(last.at) >= minFetchInterval {
 		keys, err := c.fetch()
 		if err != nil {
 			keys = last.keys
@@ -58,9 +58,9 @@ func (c *Checker) key(id string) (crypto.PublicKey, error) {
 		return key, nil
 	}
 	if last.err != nil {
-		return nil, refuse("no keys can be had from %s: %w", c.opts.Keys, last.err)
+		return nil, reject("cannot fetch keys from %s: %w", c.opts.Keys, last.err)
 	}
-	return nil, refuse("its key %.100q is not among those of %s", id, c.opts.Keys)
+	return nil, reject("key %.100q not found in %s", id, c.opts.Keys)
 }
 
 func (c *Checker) fetch() (map[string]crypto.PublicKey, error) {
@@ -71,101 +71,69 @@ func (c *Checker) fetch() (map[string]crypto.PublicKey, error) {
 		}
 		return parseKeys(text)
 	}
-	answer, err := c.opts.Client.Get(c.opts.Keys)
+	response, err := c.opts.Client.Get(c.opts.Keys)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }() // it was only read
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the answer is %s", answer.Status)
+	defer func() { _ = response.Body.Close() }() // read-only
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("HTTP status %s", response.Status)
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxKeysBytes))
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxKeysBytes))
 	if err != nil {
 		return nil, err
 	}
 	return parseKeys(text)
 }
 
-// parseKeys reads a set. Keys of kinds that are not known, and those for encryption, are passed over.
+// minRSABits is the smallest accepted RSA modulus.
+const minRSABits = 2048
+
+// parseKeys reads a key set. It skips encryption keys and keys that are weak, malformed or of an unsupported type, so
+// that one such key does not invalidate the set.
 func parseKeys(text []byte) (map[string]crypto.PublicKey, error) {
 	var set struct {
-		Keys []struct {
-			Kind     string `json:"kty"`
-			ID       string `json:"kid"`
-			Use      string `json:"use"`
-			Modulus  string `json:"n"`
-			Exponent string `json:"e"`
-			Curve    string `json:"crv"`
-			X        string `json:"x"`
-			Y        string `json:"y"`
-		} `json:"keys"`
+		Keys []map[string]any `json:"keys"`
 	}
 	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, fmt.Errorf("it is no JSON Web Key Set: %w", err)
+		return nil, fmt.Errorf("not a JSON Web Key Set: %w", err)
 	}
 	keys := map[string]crypto.PublicKey{}
-	for _, k := range set.Keys {
-		switch {
-		case k.Use != "" && k.Use != "sig":
-		case k.Kind == "RSA":
-			n, e := number(k.Modulus), number(k.Exponent)
-			if n.BitLen() >= 2048 && e.IsInt64() && e.Int64() > 2 && e.Int64() < 1<<31 {
-				keys[k.ID] = &rsa.PublicKey{N: n, E: int(e.Int64())}
+	for _, members := range set.Keys {
+		var k jose.JSONWebKey
+		encoded, err := json.Marshal(normalize(members))
+		if err != nil || k.UnmarshalJSON(encoded) != nil || k.Use != "" && k.Use != "sig" {
+			continue
+		}
+		switch key := k.Key.(type) {
+		case *rsa.PublicKey:
+			if key.N.BitLen() >= minRSABits {
+				keys[k.KeyID] = key
 			}
-		case k.Kind == "EC":
-			curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[k.Curve]
-			if curve == nil {
-				continue
-			}
-			size := (curve.Params().BitSize + 7) / 8
-			x, y := number(k.X), number(k.Y)
-			if x.BitLen() > 8*size || y.BitLen() > 8*size {
-				continue
-			}
-			point := append([]byte{4}, make([]byte, 2*size)...) // uncompressed
-			x.FillBytes(point[1 : 1+size])
-			y.FillBytes(point[1+size:])
-			if key, err := ecdsa.ParseUncompressedPublicKey(curve, point); err == nil {
-				keys[k.ID] = key
-			}
+		case *ecdsa.PublicKey:
+			keys[k.KeyID] = key
 		}
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("there is no key for signatures in it, of %d", len(set.Keys))
+		return nil, fmt.Errorf("none of the %d keys in the set is a usable signature key", len(set.Keys))
 	}
 	return keys, nil
 }
 
-func number(text string) *big.Int {
-	b, _ := base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "=")) // what is no number makes no key
-	return new(big.Int).SetBytes(b)
-}
-
-// verify checks a signature. Which algorithms there are is up to the key: a token can't choose a weaker one.
-func verify(algorithm string, key crypto.PublicKey, signed string, signature []byte) error {
-	hashes := map[string]crypto.Hash{"256": crypto.SHA256, "384": crypto.SHA384, "512": crypto.SHA512}
-	family, size := "", ""
-	if len(algorithm) == 5 {
-		family, size = algorithm[:2], algorithm[2:]
+// normalize returns the public members of a key in the strict encoding that go-jose requires. Some issuers pad base64,
+// or write coordinates with a sign byte or without leading zeros.
+func normalize(members map[string]any) map[string]string {
+	out := map[string]string{}
+	for _, name := range []string{"kty", "kid", "use", "crv", "n", "e", "x", "y"} {
+		if value, ok := members[name].(string); ok {
+			out[name] = value
+		}
 	}
-	hash, known := hashes[size]
-	if !known {
-		return refuse("it is signed by %.20q, and RS, PS and ES are served", algorithm)
+	coordinateBytes := map[string]int{"P-256": 32, "P-384": 48, "P-521": 66}[out["crv"]]
+	for name, size := range map[string]int{"n": 0, "e": 0, "x": coordinateBytes, "y": coordinateBytes} {
+		b, _ := base64.RawURLEncoding.DecodeString(strings.TrimRight(out[name], "=")) // go-jose rejects the remains
+		n := new(big.Int).SetBytes(b)
+		out[name] = base64.RawURLEncoding.EncodeToString(n.FillBytes(make([]byte, max(size, len(n.Bytes())))))
 	}
-	h := hash.New()
-	_, _ = io.WriteString(h, signed) // it never fails
-	sum, good := h.Sum(nil), false
-	switch key := key.(type) {
-	case *rsa.PublicKey:
-		good = family == "RS" && rsa.VerifyPKCS1v15(key, hash, sum, signature) == nil ||
-			family == "PS" && rsa.VerifyPSS(key, hash, sum, signature, nil) == nil
-	case *ecdsa.PublicKey:
-		half := (key.Curve.Params().BitSize + 7) / 8
-		good = family == "ES" && len(signature) == 2*half &&
-			ecdsa.Verify(key, sum, new(big.Int).SetBytes(signature[:half]), new(big.Int).SetBytes(signature[half:]))
-	}
-	if !good {
-		return refuse("its signature does not fit")
-	}
-	return nil
+	return out
 }

@@ -1,34 +1,35 @@
-// Package tokens checks who a client is by a token that somebody else has signed: a JSON Web Token (RFC 7519), by the keys of a JSON Web Key Set (RFC 7517).
+// Package tokens authenticates clients by JSON Web Tokens (RFC 7519), verified with a JSON Web Key Set (RFC 7517).
 //
-//	c := tokens.New(tokens.Options{Keys: "https://id.example.com/keys", Issuer: "https://id.example.com", Audience: []string{"kafka"}})
-//	user, ends, err := c.Check(token)
+//	c := tokens.New(tokens.Options{Keys: "https://id.example.com/keys", Audience: []string{"kafka"}})
+//	user, expiry, err := c.Check(token)
 //
-// Keys are fetched when the first token comes, again from time to time, and when a token names one that is not known.
+// The key set is fetched for the first token, at every refresh interval, and when a token names an unknown key. Parsing
+// and signature verification are done by go-jose.
 package tokens
 
 import (
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Options say which tokens are good. Zero values mean the defaults.
+// Options define which tokens are accepted. Zero values select the defaults.
 type Options struct {
-	Keys     string        // where the keys are: a URL, which may be file:///path
-	Issuer   string        // who must have issued a token. Default anybody
-	Audience []string      // for whom it must be, one of these. Default anybody
-	Subject  string        // the claim with the user's name. Default sub
-	Skew     time.Duration // how far clocks may differ. Default 30 s
-	Refresh  time.Duration // after how long the keys are fetched again. Default 1 h
+	Keys     string        // URL of the key set; may be file:///path
+	Issuer   string        // required issuer; default any
+	Audience []string      // a token must name one of these; default any
+	Subject  string        // claim that holds the user name; default sub
+	Skew     time.Duration // allowed clock skew; default 30 s
+	Refresh  time.Duration // refresh interval of the key set; default 1 h
 
 	FS     vfs.FS // default the disk
 	Client *http.Client
@@ -38,15 +39,20 @@ type Options struct {
 const (
 	maxTokenBytes = 64 << 10
 	maxKeysBytes  = 1 << 20
-	// fetchTimeout is how long the keys may take, and leastAge how old they are at least when an unknown key is looked for: tokens can name anything.
-	fetchTimeout = 10 * time.Second
-	leastAge     = 10 * time.Second
+	fetchTimeout  = 10 * time.Second
+	// minFetchInterval limits fetches for unknown keys, which any unauthenticated client can trigger.
+	minFetchInterval = 10 * time.Second
 )
 
-// ErrToken says that a token is not good.
-var ErrToken = errors.New("the token is refused")
+// algorithms are the accepted signature algorithms. Symmetric ones are excluded, because the keys are public.
+var algorithms = []jose.SignatureAlgorithm{
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
+}
 
-// Checker checks tokens. It is safe for concurrent use.
+// ErrToken is wrapped by every error of Check.
+var ErrToken = errors.New("invalid token")
+
+// Checker validates tokens. It is safe for concurrent use.
 type Checker struct {
 	opts Options
 
@@ -54,7 +60,7 @@ type Checker struct {
 	last     atomic.Pointer[fetchedKeys]
 }
 
-// New makes a checker. It fetches nothing yet.
+// New returns a Checker. The keys are fetched on first use.
 func New(o Options) *Checker {
 	if o.Subject == "" {
 		o.Subject = "sub"
@@ -79,84 +85,71 @@ func New(o Options) *Checker {
 	return c
 }
 
-func refuse(format string, args ...any) error {
+func reject(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrToken}, args...)...)
 }
 
-// Check says whose token it is, and until when it is good.
-func (c *Checker) Check(token string) (user string, ends time.Time, err error) {
-	parts := strings.Split(token, ".")
-	if len(token) > maxTokenBytes || len(parts) != 3 {
-		return "", ends, refuse("it is no signed JSON Web Token")
+// Check validates a token and returns its user and expiry.
+func (c *Checker) Check(token string) (user string, expiry time.Time, err error) {
+	if len(token) > maxTokenBytes {
+		return "", expiry, reject("token has %d bytes, the limit is %d", len(token), maxTokenBytes)
 	}
-	var header struct {
-		Algorithm string   `json:"alg"`
-		Key       string   `json:"kid"`
-		Critical  []string `json:"crit"`
+	parsed, err := jwt.ParseSigned(token, algorithms)
+	if e, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
+		return "", expiry, reject("unsupported signature algorithm %.20q; use RS, PS or ES", e.Got)
+	} else if err != nil {
+		return "", expiry, reject("not a signed JSON Web Token") // err may quote the token
 	}
-	claims := map[string]any{}
-	if decode(parts[0], &header) != nil || decode(parts[1], &claims) != nil {
-		return "", ends, refuse("its header or its claims are no JSON")
-	}
-	signature, err := base64.RawURLEncoding.DecodeString(parts[2])
-	if err != nil || len(header.Critical) > 0 {
-		return "", ends, refuse("it has a signature or a header that is not understood")
-	}
-	key, err := c.key(header.Key)
+	key, err := c.key(parsed.Headers[0].KeyID)
 	if err != nil {
-		return "", ends, err
+		return "", expiry, err
 	}
-	if err := verify(header.Algorithm, key, parts[0]+"."+parts[1], signature); err != nil {
-		return "", ends, err
+	var claims map[string]any
+	if err := parsed.Claims(key, &claims); errors.Is(err, jose.ErrCryptoFailure) {
+		return "", expiry, reject("signature verification failed")
+	} else if err != nil {
+		return "", expiry, reject("unsupported header or malformed claims: %.200v", err)
 	}
-	return c.judge(claims)
+	return c.validate(claims)
 }
 
-func decode(part string, into any) error {
-	text, err := base64.RawURLEncoding.DecodeString(part)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, into)
-}
-
-// judge looks at the claims of a token whose signature is good.
-func (c *Checker) judge(claims map[string]any) (user string, ends time.Time, err error) {
+// validate checks the claims of a token whose signature is verified. Like Kafka, and unlike jwt.Claims.Validate, it
+// requires exp and ignores iat and the types of claims that it does not use.
+func (c *Checker) validate(claims map[string]any) (user string, expiry time.Time, err error) {
 	now, o := c.opts.Now(), &c.opts
-	at := func(claim string) (time.Time, bool) {
+	timeOf := func(claim string) (time.Time, bool) {
 		seconds, ok := claims[claim].(float64)
-		return time.Unix(int64(seconds), 0), ok
+		return time.Unix(int64(seconds), 0).UTC(), ok
 	}
-	ends, bounded := at("exp")
-	begins, waits := at("nbf")
+	expiry, hasExpiry := timeOf("exp")
+	notBefore, hasNotBefore := timeOf("nbf")
 	user, _ = claims[o.Subject].(string)
 	issuer, _ := claims["iss"].(string)
 	switch {
-	case !bounded || !now.Before(ends.Add(o.Skew)):
-		return "", ends, refuse("it has ended")
-	case waits && now.Before(begins.Add(-o.Skew)):
-		return "", ends, refuse("it is not good yet")
+	case !hasExpiry:
+		return "", expiry, reject("missing exp claim")
+	case !now.Before(expiry.Add(o.Skew)):
+		return "", expiry, reject("token expired at %s", expiry.Format(time.RFC3339))
+	case hasNotBefore && now.Before(notBefore.Add(-o.Skew)):
+		return "", expiry, reject("token is not valid before %s", notBefore.Format(time.RFC3339))
 	case o.Issuer != "" && issuer != o.Issuer:
-		return "", ends, refuse("its issuer is %.100q", issuer)
-	case len(o.Audience) > 0 && !slices.ContainsFunc(audience(claims["aud"]), func(a string) bool { return slices.Contains(o.Audience, a) }):
-		return "", ends, refuse("it is for somebody else")
+		return "", expiry, reject("issuer mismatch: got %.100q", issuer)
+	case len(o.Audience) > 0 && !hasAudience(claims["aud"], o.Audience):
+		return "", expiry, reject("audience mismatch: expected one of %q", o.Audience)
 	case user == "":
-		return "", ends, refuse("its claim %s names nobody", o.Subject)
+		return "", expiry, reject("missing %s claim", o.Subject)
 	}
-	return user, ends, nil
+	return user, expiry, nil
 }
 
-// audience is one text, or a list.
-func audience(claim any) (all []string) {
-	switch claim := claim.(type) {
-	case string:
-		return []string{claim}
-	case []any:
-		for _, one := range claim {
-			if text, ok := one.(string); ok {
-				all = append(all, text)
-			}
-		}
+// hasAudience reports whether the aud claim, a string or a list, names an accepted audience.
+func hasAudience(claim any, accepted []string) bool {
+	if list, ok := claim.([]any); ok {
+		return slices.ContainsFunc(list, func(item any) bool {
+			name, ok := item.(string)
+			return ok && slices.Contains(accepted, name)
+		})
 	}
-	return all
+	name, ok := claim.(string)
+	return ok && slices.Contains(accepted, name)
 }

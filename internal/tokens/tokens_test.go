@@ -66,13 +66,13 @@ func keySet(t testing.TB, keys map[string]crypto.Signer) string {
 	return `{"keys":[{"kty":"oct","kid":"other"},` + strings.Join(list, ",") + `]}`
 }
 
-// TestTokens: only who has a key of the set can say who somebody is, for a time, and for this audience.
+// A token is accepted only with a valid signature, time range, issuer and audience.
 func TestTokens(t *testing.T) {
 	r, err := rsa.GenerateKey(rand.Reader, 2048)
 	must.OK(t, err)
 	e, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.OK(t, err)
-	stranger, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	wrong, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.OK(t, err)
 	file := filepath.Join(t.TempDir(), "keys.json")
 	must.OK(t, os.WriteFile(file, []byte(keySet(t, map[string]crypto.Signer{"r": r, "e": e})), 0o600))
@@ -88,23 +88,23 @@ func TestTokens(t *testing.T) {
 	for _, test := range []struct{ name, token, want string }{
 		{"RSA", token(t, "RS256", "r", r, claims()), ""},
 		{"ECDSA", token(t, "ES256", "e", e, claims("aud", "kafka", "nbf", now.Unix()+10)), ""},
-		{"somebody else's key", token(t, "ES256", "e", stranger, claims()), "signature does not fit"},
-		{"another algorithm than the key's", token(t, "ES256", "r", r, claims()), "signature does not fit"},
-		{"no algorithm", token(t, "none", "r", r, claims()), "it is signed by"},
-		{"a symmetric one", token(t, "HS256", "r", r, claims()), "signature does not fit"},
-		{"an unknown key", token(t, "RS256", "x", r, claims()), "not among those"},
-		{"an old one", token(t, "RS256", "r", r, claims("exp", now.Unix()-31)), "has ended"},
-		{"one without an end", token(t, "RS256", "r", r, claims("exp", nil)), "has ended"},
-		{"a future one", token(t, "RS256", "r", r, claims("nbf", now.Unix()+31)), "not good yet"},
+		{"wrong key", token(t, "ES256", "e", wrong, claims()), "signature verification failed"},
+		{"another algorithm than the key's", token(t, "ES256", "r", r, claims()), "signature verification failed"},
+		{"no algorithm", token(t, "none", "r", r, claims()), "unsupported signature algorithm"},
+		{"symmetric algorithm", token(t, "HS256", "r", r, claims()), "unsupported signature algorithm"},
+		{"an unknown key", token(t, "RS256", "x", r, claims()), "not found in"},
+		{"expired", token(t, "RS256", "r", r, claims("exp", now.Unix()-31)), "token expired"},
+		{"no expiry", token(t, "RS256", "r", r, claims("exp", nil)), "missing exp"},
+		{"not yet valid", token(t, "RS256", "r", r, claims("nbf", now.Unix()+31)), "not valid before"},
 		{"another issuer", token(t, "RS256", "r", r, claims("iss", "web")), "issuer"},
-		{"another audience", token(t, "RS256", "r", r, claims("aud", "web")), "somebody else"},
-		{"nobody", token(t, "RS256", "r", r, claims("sub", 7)), "names nobody"},
-		{"no token", "alice", "no signed JSON Web Token"},
-		{"no JSON", "a.b.c", "no JSON"},
+		{"another audience", token(t, "RS256", "r", r, claims("aud", "web")), "audience mismatch"},
+		{"no subject", token(t, "RS256", "r", r, claims("sub", 7)), "missing sub"},
+		{"no token", "alice", "not a signed JSON Web Token"},
+		{"no JSON", "a.b.c", "not a signed JSON Web Token"},
 	} {
-		user, ends, err := c.Check(test.token)
-		if test.want == "" && (err != nil || user != "alice" || ends.Unix() != now.Unix()+60) {
-			t.Errorf("%s: %q until %v, %v", test.name, user, ends, err)
+		user, expiry, err := c.Check(test.token)
+		if test.want == "" && (err != nil || user != "alice" || expiry.Unix() != now.Unix()+60) {
+			t.Errorf("%s: %q until %v, %v", test.name, user, expiry, err)
 		}
 		if test.want != "" && (!errors.Is(err, ErrToken) || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: %q, %v", test.name, user, err)
@@ -112,15 +112,15 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// TestKeysAreReplaced: a token with a new key has them fetched again, though not for every token, and the old ones last while nobody answers.
+// An unknown key triggers a rate-limited fetch. The cached keys stay valid while the key server is unavailable.
 func TestKeysAreReplaced(t *testing.T) {
 	old, err := rsa.GenerateKey(rand.Reader, 2048)
 	must.OK(t, err)
 	fresh, err := rsa.GenerateKey(rand.Reader, 2048)
 	must.OK(t, err)
-	served, asked := keySet(t, map[string]crypto.Signer{"old": old}), 0
+	served, fetches := keySet(t, map[string]crypto.Signer{"old": old}), 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if asked++; served == "" {
+		if fetches++; served == "" {
 			w.WriteHeader(http.StatusBadGateway)
 		}
 		_, _ = w.Write([]byte(served))
@@ -139,16 +139,16 @@ func TestKeysAreReplaced(t *testing.T) {
 			t.Error("the keys are fetched for every token")
 		}
 	}
-	now = now.Add(leastAge)
+	now = now.Add(minFetchInterval)
 	must.OK(t, check("fresh", fresh))
-	if check("old", old) == nil || asked != 2 {
-		t.Errorf("the old key is taken, or the keys were fetched %d times", asked)
+	if check("old", old) == nil || fetches != 2 {
+		t.Errorf("the old key is taken, or the keys were fetched %d times", fetches)
 	}
 	served, now = "", now.Add(2*time.Hour)
 	must.OK(t, check("fresh", fresh))
 }
 
-// TestKnownKeysDoNotWait: while the keys are fetched for a token with an unknown one, other tokens are checked.
+// Tokens with a known key are validated while a fetch for an unknown key is in progress.
 func TestKnownKeysDoNotWait(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.OK(t, err)
@@ -170,12 +170,12 @@ func TestKnownKeysDoNotWait(t *testing.T) {
 	check()
 	now = now.Add(2 * time.Hour)
 	meanwhile <- check
-	if _, _, err := c.Check(token(t, "ES256", "unknown", key, claims)); err == nil || !strings.Contains(err.Error(), "not among those") {
+	if _, _, err := c.Check(token(t, "ES256", "unknown", key, claims)); err == nil || !strings.Contains(err.Error(), "not found in") {
 		t.Errorf("a token with an unknown key: %v", err)
 	}
 }
 
-// FuzzTokens: no token is taken whose header and claims the key has not signed, and no set of keys causes a panic.
+// FuzzTokens checks that no unsigned header or claim is accepted, and that no key set causes a panic.
 func FuzzTokens(f *testing.F) {
 	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), []byte("the same key in all the workers."))
 	must.OK(f, err)
@@ -194,4 +194,17 @@ func FuzzTokens(f *testing.F) {
 			t.Errorf("%d keys, %v", len(keys), err)
 		}
 	})
+}
+
+func TestKeysInLooseEncodings(t *testing.T) {
+	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), []byte("the same key in all the workers."))
+	must.OK(t, err)
+	point, err := key.PublicKey.Bytes()
+	must.OK(t, err)
+	padded := base64.URLEncoding.EncodeToString
+	keys, err := parseKeys(fmt.Appendf(nil, `{"keys":[{"kty":"EC","crv":"P-256","kid":"e","x5t":"?","x":%q,"y":%q}]}`,
+		padded(append([]byte{0}, point[1:33]...)), padded(point[33:])))
+	if err != nil || !key.PublicKey.Equal(keys["e"]) {
+		t.Errorf("keys %v, err %v", keys, err)
+	}
 }
