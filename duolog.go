@@ -1,7 +1,7 @@
-// Package duolog runs a broker inside a Go program: in a test in one line, or beside an application's own code.
+// Package duolog embeds a broker in a Go program, for example in a test or next to application code.
 //
-// It is the same node as the binary's, with both protocols on real sockets of 127.0.0.1, so that unmodified clients of
-// Kafka and RocketMQ connect to it.
+// The embedded broker is the same node that the duolog binary runs. It serves both protocols on real sockets on
+// 127.0.0.1, so unmodified Kafka and RocketMQ clients can connect to it.
 //
 //	func TestOrders(t *testing.T) {
 //		b := duolog.Start(t)
@@ -11,11 +11,11 @@
 //
 // # Lifecycle
 //
-// [Start] and [Open] return when clients are served, some milliseconds later. The broker ends with [Broker.Close], which
-// answers what was asked and stops every goroutine; one of Start is closed when its test ends. With a directory it keeps
-// what it acknowledged over ends of the process; without one everything is in memory and gone with it.
+// [Start] and [Open] return once the broker serves clients, which takes a few milliseconds. [Broker.Close] completes
+// in-flight requests and stops all goroutines. A broker created by Start is closed when the test ends. With a data
+// directory, acknowledged data survives process restarts; without one, all data is held in memory and lost on exit.
 //
-// It has no part in settings files or the environment: those are the binary's.
+// The package reads no configuration files or environment variables. Only the binary does.
 package duolog
 
 import (
@@ -28,35 +28,35 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Options say what broker to run. The zero value is one in memory, on free ports, that makes topics when clients use them.
+// Options configures a broker. The zero value runs an in-memory broker on free ports with automatic topic creation.
 type Options struct {
-	// Dir is the data directory, made if it is missing. Empty keeps everything in memory.
+	// Dir is the data directory. It is created if missing. If Dir is empty, all data is kept in memory.
 	Dir string
-	// Partitions are those of a topic that is made without a number. Default 4.
+	// Partitions is the partition count of topics that are created without one. Default 4.
 	Partitions int
-	// MaxMessageBytes is the largest batch or message. Default 4 MiB.
+	// MaxMessageBytes is the maximum size of a batch or message. Default 4 MiB.
 	MaxMessageBytes int
-	// NoAutoCreate leaves it to clients to create topics.
+	// NoAutoCreate disables automatic topic creation.
 	NoAutoCreate bool
-	// Logger gets what the binary logs. Default: nothing is logged.
+	// Logger receives the broker's log. By default nothing is logged.
 	Logger *slog.Logger
 }
 
 const (
 	defaultPartitions = 4
 
-	memorySegment = 16 << 20 // files in memory are small, so that an empty broker is too
+	memorySegment = 16 << 20 // small in-memory segments keep an empty broker small
 	drain         = 5 * time.Second
 	startLimit    = time.Minute
 )
 
-// Broker is one that runs.
+// Broker is a running embedded broker.
 type Broker struct {
 	node *broker.Broker
 }
 
-// Open starts a broker and returns when it serves clients. Errors name what is in the way: a directory that is in use or
-// cannot be written, data of a later version, ctx's end.
+// Open starts a broker and returns once it serves clients. It fails if the data directory is in use, is not writable or
+// was written by a newer version, or if ctx is done.
 func Open(ctx context.Context, o Options) (*Broker, error) {
 	options := broker.Options{
 		DataDir: o.Dir, Partitions: int32(cmp.Or(o.Partitions, defaultPartitions)), MaxMessageBytes: o.MaxMessageBytes,
@@ -66,7 +66,7 @@ func Open(ctx context.Context, o Options) (*Broker, error) {
 	for i := range options.Listeners {
 		options.Listeners[i].Port = 0
 	}
-	options.Groups.InitialRebalanceDelay = -1 // nobody waits for members that a test does not have
+	options.Groups.InitialRebalanceDelay = -1 // tests should not wait for more members
 	if o.Dir == "" {
 		options.FS, options.SegmentBytes = vfs.NewMemory(), max(memorySegment, int64(4*o.MaxMessageBytes))
 	}
@@ -80,7 +80,7 @@ func Open(ctx context.Context, o Options) (*Broker, error) {
 	return &Broker{node}, nil
 }
 
-// TB is what Start needs of a test: testing.TB has it.
+// TB is the subset of testing.TB that Start uses.
 type TB interface {
 	Helper()
 	Fatal(args ...any)
@@ -88,8 +88,8 @@ type TB interface {
 	Cleanup(f func())
 }
 
-// Start opens a broker for a test, which fails if that does not succeed, and closes it when the test ends. Without
-// options it is one in memory.
+// Start opens a broker for a test and closes it when the test ends. The test fails if the broker cannot start. Without
+// options, the broker runs in memory.
 func Start(t TB, o ...Options) *Broker {
 	t.Helper()
 	var options Options
@@ -117,7 +117,7 @@ func (b *Broker) Kafka() string { return b.address(broker.Kafka) }
 // NameServer is the address for RocketMQ clients' name server setting, host:port.
 func (b *Broker) NameServer() string { return b.address(broker.NameServer) }
 
-// RocketMQ is the address to which the name server leads RocketMQ clients, host:port.
+// RocketMQ is the broker address that the name server advertises to RocketMQ clients, host:port.
 func (b *Broker) RocketMQ() string { return b.address(broker.RocketMQ) }
 
 // GRPC is the address for RocketMQ 5's gRPC clients, host:port.
@@ -135,11 +135,12 @@ func (b *Broker) address(p broker.Protocol) string {
 	return ""
 }
 
-// Failed is closed when the broker cannot go on, for instance after a failed write; Err tells why. Close it then.
+// Failed returns a channel that is closed when the broker fails fatally, for example after a failed write. Err returns
+// the cause. The caller must still call Close.
 func (b *Broker) Failed() <-chan struct{} { return b.node.Failed() }
 
-// Err is why Failed was closed, nil before.
+// Err returns the error that closed Failed, or nil.
 func (b *Broker) Err() error { return b.node.Err() }
 
-// Close ends the broker: what clients have asked is answered first, for five seconds at most. Further calls do nothing.
+// Close stops the broker after waiting up to five seconds for in-flight requests. Further calls do nothing.
 func (b *Broker) Close() error { return b.node.Close() }

@@ -15,8 +15,8 @@ import (
 	"github.com/duolog/duolog"
 )
 
-// TestAddresses: two brokers share none, and each tells there that it is ready. What clients of both protocols do with them is tested
-// in test/rocketmq.
+// TestAddresses checks that two brokers have distinct addresses and that both report ready. Client traffic over both
+// protocols is tested in test/rocketmq.
 func TestAddresses(t *testing.T) {
 	addresses := map[string]bool{}
 	for range 2 {
@@ -31,14 +31,15 @@ func TestAddresses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = response.Body.Close() }() // only read
+		defer func() { _ = response.Body.Close() }() // read-only
 		if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
 			t.Errorf("%s: %s", response.Status, text)
 		}
 	}
 }
 
-// TestPartitionsWithoutANumber: a topic has four unless the program wants another number, whatever the binary's default is.
+// TestDefaultPartitions checks that a topic has four partitions unless Options.Partitions is set, regardless of the
+// binary's default.
 func TestPartitionsWithoutANumber(t *testing.T) {
 	for wanted, want := range map[int]int32{0: 4, 2: 2} {
 		client, err := kgo.NewClient(kgo.SeedBrokers(duolog.Start(t, duolog.Options{Partitions: wanted}).Kafka()))
@@ -70,8 +71,8 @@ func first(t *testing.T, b *duolog.Broker, topic string) *kgo.Record {
 	return fetches.Records()[0]
 }
 
-// With a directory, records survive the broker; a second broker on it is refused in a sentence, and so is auto-creation
-// where it is off.
+// With a data directory, records survive a restart. A second broker on the same directory fails with a clear error, and
+// NoAutoCreate disables topic creation.
 func TestDirectory(t *testing.T) {
 	dir := t.TempDir()
 	write := func(b *duolog.Broker) error {
@@ -105,7 +106,7 @@ func TestDirectory(t *testing.T) {
 	}
 }
 
-// BenchmarkStart is the time from nothing until clients are served, and to the end.
+// BenchmarkStart measures starting and closing a broker.
 func BenchmarkStart(b *testing.B) {
 	for b.Loop() {
 		broker, err := duolog.Open(b.Context(), duolog.Options{})

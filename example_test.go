@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog"
 )
 
-// A broker in memory, written to and read from by a Kafka client.
+// This example starts an in-memory broker, then produces and consumes a record with a Kafka client.
 func Example() {
 	ctx := context.Background()
 	b, err := duolog.Open(ctx, duolog.Options{})

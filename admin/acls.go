@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// ACLs lists the rules that a filter matches.
+// ACLs lists the ACLs that match a filter.
 func (c *Client) ACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL, error) {
 	r := kmsg.NewPtrDescribeACLsRequest()
 	r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceType(f.Type), kmsg.ACLResourcePatternType(f.Match), f.Name
@@ -37,7 +37,7 @@ func aclOf(kind kmsg.ACLResourceType, match kmsg.ACLResourcePatternType, name, p
 	}
 }
 
-// CreateACLs adds rules. It returns the first reason why one is refused.
+// CreateACLs creates ACLs. It returns the error of the first rejected one.
 func (c *Client) CreateACLs(ctx context.Context, acls []image.ACL) error {
 	r := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range acls {
@@ -58,7 +58,7 @@ func (c *Client) CreateACLs(ctx context.Context, acls []image.ACL) error {
 	return nil
 }
 
-// DeleteACLs removes the rules that a filter matches, and returns them.
+// DeleteACLs deletes the ACLs that match a filter and returns them.
 func (c *Client) DeleteACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL, error) {
 	r := kmsg.NewPtrDeleteACLsRequest()
 	r.Filters = []kmsg.DeleteACLsRequestFilter{{

@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A group may read very many partitions. A leader is asked for the age of so many records in one request:
+// A group may consume many partitions, so record ages are fetched in bounded requests.
 const (
 	agesAsked = 1_000
-	// ageBytes is what may come of each partition: a small batch. Larger ones come when they are asked for alone.
+	// ageBytes is the fetch limit per partition: one small batch. Larger batches are fetched one at a time.
 	ageBytes = 4 << 10
 )
 
-// addAges finds out how old the first records are that a group has yet to read.
+// addAges sets the time lag of each partition from the timestamp of its first unconsumed record.
 func (c *Client) addAges(ctx context.Context, behind []unread) error {
 	if len(behind) == 0 {
 		return nil
@@ -55,15 +55,15 @@ func (c *Client) addAges(ctx context.Context, behind []unread) error {
 	return nil
 }
 
-// firstBatches reads the first unread batches, whose times say how old they are. It returns the partitions of which none came, because others
-// took the room.
+// firstBatches fetches the first unconsumed batch of each partition and sets LagMs from its timestamp. It returns the
+// partitions that yielded no data because others used up the response size limit.
 func (c *Client) firstBatches(ctx context.Context, leader int32, topics kadm.TopicDetails, behind []unread) (large []unread, err error) {
 	type place struct {
 		topic     kadm.TopicID
 		partition int32
 	}
 	r, asked := kmsg.NewPtrFetchRequest(), map[place]unread{}
-	r.MaxBytes = int32(ageBytes * len(behind)) // the first batch comes whatever its size
+	r.MaxBytes = int32(ageBytes * len(behind)) // the first batch is returned regardless of size
 	for _, p := range behind {
 		if last := len(r.Topics) - 1; last < 0 || r.Topics[last].Topic != p.Topic {
 			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: p.Topic, TopicID: topics[p.Topic].ID})
@@ -84,7 +84,7 @@ func (c *Client) firstBatches(ctx context.Context, leader int32, topics kadm.Top
 	now := time.Now().UnixMilli()
 	for _, t := range answer.Topics {
 		id := kadm.TopicID(t.TopicID)
-		if t.Topic != "" { // brokers before Kafka 3.1 answer by name
+		if t.Topic != "" { // brokers before Kafka 3.1 identify topics by name
 			id = topics[t.Topic].ID
 		}
 		for i := range t.Partitions {
@@ -92,9 +92,9 @@ func (c *Client) firstBatches(ctx context.Context, leader int32, topics kadm.Top
 			p, ok := asked[place{id, got.Partition}]
 			switch err := kerr.ErrorForCode(got.ErrorCode); {
 			case !ok:
-				return nil, fmt.Errorf("%w: it answers about partitions that nobody asked for", ErrProtocol)
+				return nil, fmt.Errorf("%w: fetch response contains a partition that was not requested", ErrProtocol)
 			case err == kerr.UnknownTopicOrPartition, err == kerr.UnknownTopicID, err == kerr.OffsetOutOfRange:
-				continue // it was deleted since, or the record was
+				continue // the topic or the record has been deleted
 			case err != nil:
 				return nil, fmt.Errorf("topic %q, partition %d: %w", p.Topic, p.Partition, err)
 			case len(got.RecordBatches) == 0:

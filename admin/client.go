@@ -1,4 +1,4 @@
-// Package admin has the verbs that ask and change a cluster. The command line and the HTTP API both call them.
+// Package admin implements the administrative operations used by the command line and the HTTP API.
 //
 //	c, err := admin.Dial(ctx, "127.0.0.1:9092", "duolog")
 //	if err != nil {
@@ -7,9 +7,9 @@
 //	defer c.Close()
 //	err = c.CreateTopic(ctx, admin.NewTopic{Name: "orders", Partitions: 4})
 //
-// franz-go's client and kadm do the asking: they find leaders and coordinators, and ask again when these change. This package adds
-// what the verbs show: their JSON, the broker's own sentences, the age of what a group has yet to read. Client works against any Kafka broker.
-// The verbs about messages are functions that take a client of RocketMQ's protocol.
+// Requests are sent by franz-go's client and kadm, which discover leaders and coordinators and retry when they change.
+// This package adds JSON result types, the broker's error messages and consumer time lag. Client works with any Kafka
+// broker. Operations on messages are functions that take a RocketMQ client.
 package admin
 
 import (
@@ -31,30 +31,30 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// ErrProtocol says that the peer's bytes make no sense as Kafka.
-var ErrProtocol = errors.New("the peer does not answer as a Kafka broker does")
+// ErrProtocol means that the peer's response is not valid in the Kafka protocol.
+var ErrProtocol = errors.New("not a valid Kafka protocol response")
 
-// ErrHTTP is ErrProtocol of a web server.
-var ErrHTTP = fmt.Errorf("%w: it speaks HTTP", ErrProtocol)
+// ErrHTTP is the ErrProtocol returned when the peer is an HTTP server.
+var ErrHTTP = fmt.Errorf("%w: the peer is an HTTP server", ErrProtocol)
 
 const (
 	dialTimeout = 3 * time.Second
-	// retryPause is the time between two questions while leaders change.
+	// retryPause is the backoff between retries during a leader change.
 	retryPause = 100 * time.Millisecond
-	// electionTimeout is how long an election may take. Who shows how things are does not wait for a repair.
+	// electionTimeout is the time allowed for an election. Read-only operations wait no longer than this.
 	electionTimeout = 4 * time.Second
-	// answerTimeout is how long a node may take that is asked how things are, and has nothing to wait for.
+	// responseTimeout is the time allowed for a request that does not block on the broker.
 	answerTimeout = 5 * time.Second
-	// changeTimeout is how long a broker may take over a change of topics.
+	// changeTimeout is the time allowed for a topic change.
 	changeTimeout = 30 * time.Second
 )
 
-// Client asks one cluster. It is safe for concurrent use.
+// Client is an admin client for one cluster. It is safe for concurrent use.
 type Client struct {
-	Cluster // by the node at the bootstrap address
+	Cluster // sends requests to the bootstrap node
 	kafka   *kgo.Client
 	admin   *kadm.Client
-	node    int32 // at the bootstrap address
+	node    int32 // id of the bootstrap node
 }
 
 // Dial connects to a broker without TLS. clientID is shown in the broker's logs.
@@ -62,10 +62,10 @@ func Dial(ctx context.Context, address, clientID string) (*Client, error) {
 	return DialBy(ctx, nil, address, clientID)
 }
 
-// DialBy is Dial with a choice of how to connect.
+// DialWith is like Dial but uses the given security settings.
 func DialBy(ctx context.Context, security *Security, address, clientID string) (*Client, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return nil, fmt.Errorf("no connection to %s: %w", address, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 	}
 	way := &way{bootstrap: address, security: security}
 	kafka, err := kgo.NewClient(append(security.Options(),
@@ -73,7 +73,7 @@ func DialBy(ctx context.Context, security *Security, address, clientID string) (
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }), kgo.RetryTimeout(electionTimeout), kgo.MetadataMinAge(retryPause),
 	)...)
 	if err != nil {
-		return nil, fmt.Errorf("no connection to %s: %w", address, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 	}
 	seed := kafka.SeedBrokers()[0]
 	c := &Client{Cluster: Cluster{seed}, kafka: kafka, admin: kadm.NewClient(kafka)}
@@ -88,16 +88,17 @@ func DialBy(ctx context.Context, security *Security, address, clientID string) (
 	return c, nil
 }
 
-// Close ends the connections.
+// Close closes all connections.
 func (c *Client) Close() { c.kafka.Close() }
 
-// way is how the client reaches nodes: by the addresses that the cluster tells, and the node at the bootstrap address also by that. So the
-// command line works, and can mend the addresses, where these lead nowhere from here.
+// dialer connects to nodes at their advertised addresses. For the bootstrap node it falls back to the bootstrap
+// address, so that the command line still works, and can correct the addresses, when the advertised ones are
+// unreachable.
 type way struct {
 	bootstrap string
 	security  *Security
 	connected atomic.Bool
-	own       atomic.Pointer[string] // what clients are told about the node at the bootstrap address
+	own       atomic.Pointer[string] // advertised address of the bootstrap node
 }
 
 func (w *way) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -111,8 +112,9 @@ func (w *way) dial(ctx context.Context, network, address string) (net.Conn, erro
 	return socket, err
 }
 
-// meet learns which node is at the bootstrap address: the one that it names as controller. Here every node takes administrators' requests and
-// names itself. Elsewhere this may be another one, which refuses what it does not lead.
+// learnBootstrapNode identifies the bootstrap node as the controller named in its metadata: every duolog node accepts
+// admin requests and reports itself as controller. Other brokers may name a different node; a request that reaches the
+// wrong node is then rejected.
 func (w *way) meet(known *kmsg.MetadataResponse) {
 	for _, b := range known.Brokers {
 		if b.NodeID == known.ControllerID {
@@ -122,11 +124,11 @@ func (w *way) meet(known *kmsg.MetadataResponse) {
 	}
 }
 
-// silence is how long a Kafka broker may take over the first question before the peer is taken for something else.
+// probeTimeout is how long to wait for the first response before checking whether the peer is a Kafka broker at all.
 const silence = 2 * time.Second
 
-// ask puts the first question, and says why it has no answer. A web server may wait for the end of a line that never comes, so one that is silent
-// is asked as such.
+// firstRequest sends the first request and diagnoses its failure. An HTTP server may wait forever for a line ending, so
+// an unresponsive peer is probed with an HTTP request.
 func (w *way) ask(ctx context.Context, question func(context.Context, ...string) (*kmsg.MetadataResponse, error)) (*kmsg.MetadataResponse, error) {
 	asking, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -141,10 +143,10 @@ func (w *way) ask(ctx context.Context, question func(context.Context, ...string)
 	case err == nil:
 		return known, nil
 	case !w.connected.Load():
-		return nil, fmt.Errorf("no connection to %s: %w", w.bootstrap, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", w.bootstrap, err)
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, ctx.Err())
-	case context.Cause(asking) == ErrHTTP, strings.Contains(err.Error(), "HTTP"): // kgo recognises it, and has no error of its own for it
+	case context.Cause(asking) == ErrHTTP, strings.Contains(err.Error(), "HTTP"): // kgo detects HTTP but has no sentinel error for it
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, ErrHTTP)
 	}
 	switch {
@@ -158,7 +160,7 @@ func (w *way) ask(ctx context.Context, question func(context.Context, ...string)
 	return nil, fmt.Errorf("%s: %w: %w", w.bootstrap, ErrProtocol, err)
 }
 
-// speaksHTTP says whether a web server answers at an address.
+// speaksHTTP reports whether an HTTP server is listening at address.
 func speaksHTTP(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, silence)
 	defer cancel()
@@ -170,7 +172,7 @@ func speaksHTTP(ctx context.Context, address string) bool {
 	if err != nil {
 		return false
 	}
-	_ = answer.Body.Close() // it has none
+	_ = answer.Body.Close() // a HEAD response has no body
 	return true
 }
 
@@ -178,7 +180,7 @@ func addressOf(host string, port int32) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// answered is an error in plain words, those of the broker if it gave some.
+// messageError wraps an error with a readable message, the broker's if it sent one.
 type answered struct {
 	error
 	sentence string
@@ -187,14 +189,14 @@ type answered struct {
 func (a *answered) Error() string { return a.sentence }
 func (a *answered) Unwrap() error { return a.error }
 
-// sentences say for people what codes mean that come without a sentence.
+// defaultMessages holds readable messages for error codes that arrive without one.
 var sentences = map[error]string{
 	kerr.UnknownTopicOrPartition: "the topic does not exist",
-	kerr.TopicAlreadyExists:      "a topic of this name exists",
+	kerr.TopicAlreadyExists:      "the topic already exists",
 	kerr.GroupIDNotFound:         "the group does not exist",
 }
 
-// refused is the error of a broker's answer, nil if there is none.
+// responseError returns the error of a broker response, or nil.
 func refused(err error, sentence string) error {
 	if sentence == "" {
 		sentence = sentences[err]
@@ -212,13 +214,13 @@ func refusedCode(code int16, sentence *string) error {
 	return refused(kerr.ErrorForCode(code), *sentence)
 }
 
-// leaderless says that an error is that of a leader which does not answer, or does not lead.
+// leaderless reports whether err means that a leader is unreachable or has changed.
 func leaderless(err error) bool {
 	var network *net.OpError
 	return kerr.IsRetriable(err) || errors.As(err, &network) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// silent names a node that does not answer, where kadm tells of requests and their parts.
+// withNodeID rewrites a kadm.ShardErrors into an error that names the failed node.
 func silent(err error) error {
 	var parts *kadm.ShardErrors
 	if !errors.As(err, &parts) || len(parts.Errs) == 0 {
@@ -227,15 +229,15 @@ func silent(err error) error {
 	first := &parts.Errs[0]
 	var network net.Error
 	switch {
-	case first.Broker.NodeID < 0: // it was not known whom to ask
+	case first.Broker.NodeID < 0: // the target node was unknown
 		return first.Err
 	case errors.Is(first.Err, context.DeadlineExceeded), errors.As(first.Err, &network) && network.Timeout():
-		return &answered{first.Err, fmt.Sprintf("node %d does not answer", first.Broker.NodeID)}
+		return &answered{first.Err, fmt.Sprintf("node %d is not responding", first.Broker.NodeID)}
 	}
 	return fmt.Errorf("node %d: %w", first.Broker.NodeID, first.Err)
 }
 
-// whileLeadersChange asks again until leaders have answered or patience has run out.
+// retryOnLeaderChange retries request until the leaders respond or the timeout expires.
 func whileLeadersChange(ctx context.Context, patience time.Duration, ask func() error) error {
 	for began := time.Now(); ; {
 		err := silent(ask())
@@ -250,5 +252,5 @@ func whileLeadersChange(ctx context.Context, patience time.Duration, ask func() 
 	}
 }
 
-// RocketDialer connects by RocketMQ's protocol, for verbs that need it only sometimes. The verb closes the client.
+// RocketDialer opens a RocketMQ client for operations that need one only in some cases. The operation closes it.
 type RocketDialer func(context.Context) (*client.Client, error)

@@ -18,10 +18,10 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// fakeBroker answers each request by answer, until the test ends. It is node 1 and names itself.
+// fakeBroker serves requests with respond until the test ends. It advertises itself as node 1.
 func fakeBroker(t *testing.T, answer func(r kmsg.Request) kmsg.Response) string {
 	t.Helper()
-	var one sync.Mutex // answer is called for one request after the other
+	var one sync.Mutex // serializes calls to respond
 	return loopback.Serve(t, func(socket net.Conn) {
 		serveFake(socket, func(r kmsg.Request) kmsg.Response {
 			one.Lock()
@@ -77,7 +77,7 @@ func serveFake(socket net.Conn, answer func(r kmsg.Request) kmsg.Response) {
 	}
 }
 
-// versions says that the newest version of everything is served.
+// versions returns an ApiVersions response with the newest version of every API.
 func versions() kmsg.Response {
 	response := kmsg.NewPtrApiVersionsResponse()
 	for key := range int16(100) {
@@ -120,7 +120,7 @@ func TestVerbs(t *testing.T) {
 			}
 			return response
 		}
-		return nil // it hangs up
+		return nil // close the connection
 	}))
 	if err := c.CreateTopic(t.Context(), NewTopic{Name: "new"}); err != nil {
 		t.Errorf("create: %v", err)
@@ -134,7 +134,7 @@ func TestVerbs(t *testing.T) {
 	}
 }
 
-// TestForeignBytes: what is no Kafka broker gives a plain error and no allocation of what it claims.
+// TestNonKafkaPeer checks that a non-Kafka peer causes a clear error and no allocation of the claimed frame size.
 func TestForeignBytes(t *testing.T) {
 	for _, test := range []struct {
 		bytes string
@@ -157,13 +157,13 @@ func TestForeignBytes(t *testing.T) {
 }
 
 func TestNothingListens(t *testing.T) {
-	const address = "127.0.0.1:1" // a port that no program is given
+	const address = "127.0.0.1:1" // no program listens on this port
 	if _, err := Dial(t.Context(), address, "test"); err == nil || !strings.Contains(err.Error(), address) || errors.Is(err, ErrProtocol) {
 		t.Errorf("got %v", err)
 	}
 }
 
-// TestLeadersChange: a verb that comes to a node while nobody leads asks again and finds the new leader.
+// TestLeadersChange checks that an operation retries while there is no leader and then finds the new one.
 func TestLeadersChange(t *testing.T) {
 	answers := 0
 	c := dialTest(t, fakeBroker(t, func(r kmsg.Request) kmsg.Response {
@@ -187,7 +187,7 @@ func TestLeadersChange(t *testing.T) {
 	if q, err := c.Quorum(t.Context()); err != nil || q.Leader != 7 || answers != 2 {
 		t.Errorf("after %d answers: %+v, %v", answers, q, err)
 	}
-	// Once nobody waits any more, the last answer counts.
+	// When the context is done, the last error is returned.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	err := whileLeadersChange(ctx, time.Hour, func() error { return refused(kerr.NotLeaderForPartition, "there is no leader") })

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Cluster asks and changes who belongs to a cluster. Any node answers.
+// Cluster queries and changes cluster membership. Any node can serve its requests.
 type Cluster struct{ kmsg.Requestor }
 
-// Quorum is how the metadata quorum stands.
+// Quorum is the state of the metadata quorum.
 type Quorum struct {
 	Leader    int32        `json:"leader"`
 	Epoch     int32        `json:"epoch"`
@@ -27,28 +27,28 @@ type QuorumNode struct {
 	ID     int32 `json:"id"`
 	LogEnd int64 `json:"log_end"`
 	Lag    int64 `json:"lag"`
-	Active bool  `json:"active"` // heard of lately
+	Active bool  `json:"active"` // recently in contact with the leader
 	// Rejoining is set for a voter that has a new data directory. It copies the metadata log and cannot vote yet.
 	Rejoining bool `json:"rejoining,omitempty"`
 }
 
-// Node is a node that is registered.
+// Node is a registered node.
 type Node struct {
 	ID     int32    `json:"id"`
-	Roles  []string `json:"roles"` // broker, controller: what it does now; none while the metadata quorum does not say who votes
+	Roles  []string `json:"roles"` // current roles (broker, controller); empty if the voters are unknown
 	Rack   string   `json:"rack"`
-	Host   string   `json:"host"` // where Kafka clients reach it; "" of a controller, which has none
+	Host   string   `json:"host"` // advertised Kafka host; empty for a controller
 	Port   int32    `json:"port"`
-	Hidden bool     `json:"hidden"` // from clients: it is not heard of, or starts, or stops
+	Hidden bool     `json:"hidden"` // fenced: unreachable, starting or stopping
 }
 
-// Members is who answers, and who belongs to its cluster.
+// Members lists the cluster id and the brokers.
 type Members struct {
 	ClusterID string
 	Brokers   []Broker
 }
 
-// Broker is a node and the address by which clients who came in as this one did are told to reach it.
+// Broker is a node and its advertised address on the listener that this client uses.
 type Broker struct {
 	ID      int32
 	Address string
@@ -70,10 +70,10 @@ func (c Cluster) Members(ctx context.Context) (Members, error) {
 	return m, nil
 }
 
-// metadata asks for the named topics; if none is named, for the nodes alone.
+// metadata requests metadata for the given topics, or only for the nodes if there are none.
 func (c Cluster) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
 	r := kmsg.NewPtrMetadataRequest()
-	r.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
+	r.Topics = []kmsg.MetadataRequestTopic{} // nil would request all topics
 	for _, name := range topics {
 		topic := kmsg.NewMetadataRequestTopic()
 		topic.Topic = &name
@@ -82,8 +82,8 @@ func (c Cluster) metadata(ctx context.Context, topics ...string) (*kmsg.Metadata
 	return r.RequestWith(ctx, c)
 }
 
-// Quorum asks how the metadata quorum stands, and again while it elects a leader. Where it has none, the error says so and the result has the
-// voters, with those that the node reaches.
+// Quorum describes the metadata quorum, retrying during an election. If the quorum has no leader, it returns an error
+// together with the voters and their reachability from this node.
 func (c Cluster) Quorum(ctx context.Context) (q Quorum, err error) {
 	err = whileLeadersChange(ctx, electionTimeout, func() error {
 		q, err = c.quorum(ctx)
@@ -104,7 +104,7 @@ func (c Cluster) quorum(ctx context.Context) (Quorum, error) {
 		return Quorum{}, err
 	}
 	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
-		return Quorum{}, errors.New("the node says nothing of its metadata quorum")
+		return Quorum{}, errors.New("response contains no metadata quorum")
 	}
 	p := &answer.Topics[0].Partitions[0]
 	nodes := func(from []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) []QuorumNode {
@@ -119,7 +119,8 @@ func (c Cluster) quorum(ctx context.Context) (Quorum, error) {
 	return q, refusedCode(p.ErrorCode, p.ErrorMessage)
 }
 
-// mergeRejoining lists a node once that DescribeQuorum lists twice: its lost replica as a voter, the new one as an observer.
+// mergeRejoining merges the two DescribeQuorum entries of a rejoining node: its lost replica (a voter) and its new
+// replica (an observer).
 func (q *Quorum) mergeRejoining() {
 	for i, v := range q.Voters {
 		if at := slices.IndexFunc(q.Observers, func(o QuorumNode) bool { return o.ID == v.ID }); at >= 0 {
@@ -148,7 +149,7 @@ func (c Cluster) SetVoter(ctx context.Context, id int32, voter bool) error {
 		return err
 	}
 	if resp.ErrorCode == kerr.VoterNotFound.Code {
-		q, _ := c.quorum(ctx) // without it, the rejection stands
+		q, _ := c.quorum(ctx) // on error, the rejection is returned below
 		if slices.ContainsFunc(slices.Concat(q.Voters, q.Observers), func(n QuorumNode) bool { return n.ID == id }) {
 			return nil
 		}
@@ -156,7 +157,7 @@ func (c Cluster) SetVoter(ctx context.Context, id int32, voter bool) error {
 	return refusedCode(resp.ErrorCode, resp.ErrorMessage)
 }
 
-// Nodes lists the nodes of the cluster, hidden ones and controllers too.
+// Nodes lists all nodes, including fenced nodes and controllers.
 func (c Cluster) Nodes(ctx context.Context) ([]Node, error) {
 	r := kmsg.NewPtrDescribeClusterRequest()
 	r.EndpointType, r.IncludeFencedBrokers = 1, true
@@ -175,13 +176,13 @@ func (c Cluster) Nodes(ctx context.Context) ([]Node, error) {
 		}
 		nodes = append(nodes, n)
 	}
-	if quorum, _ := c.quorum(ctx); len(quorum.Voters) > 0 { // also where it has no leader
+	if quorum, _ := c.quorum(ctx); len(quorum.Voters) > 0 { // voters are known even without a leader
 		nodes = withRoles(nodes, &quorum)
 	}
 	return nodes, nil
 }
 
-// withRoles says of nodes that serve clients whether they vote, too, and adds those that only vote.
+// withRoles sets the roles of the brokers and appends the controller-only nodes.
 func withRoles(nodes []Node, q *Quorum) []Node {
 	for i := range nodes {
 		nodes[i].Roles = []string{"broker"}
@@ -198,7 +199,7 @@ func withRoles(nodes []Node, q *Quorum) []Node {
 	return nodes
 }
 
-// RemoveNode has the cluster forget a node that has stopped for good.
+// RemoveNode unregisters a node that has been stopped permanently.
 func (c Cluster) RemoveNode(ctx context.Context, id int32) error {
 	r := kmsg.NewPtrUnregisterBrokerRequest()
 	r.BrokerID = id

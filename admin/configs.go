@@ -10,41 +10,41 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Config is what a broker says about one config of a topic or of itself.
+// Config describes one config of a topic, group or node.
 type Config struct {
 	Name    string  `json:"name"`
-	Value   *string `json:"value"` // nil: it is secret
+	Value   *string `json:"value"` // nil if sensitive
 	Source  string  `json:"source"`
-	IsSet   bool    `json:"isSet"` // it is not the default
+	IsSet   bool    `json:"isSet"` // differs from the default source
 	Default *string `json:"default"`
 	Fixed   bool    `json:"readOnly"`
 	Doc     string  `json:"documentation,omitempty"`
 }
 
-// ConfigChange sets a config, or takes what was set away (nil).
+// ConfigChange sets a config, or deletes the override if Value is nil.
 type ConfigChange struct {
 	Name  string
 	Value *string
 }
 
-// TopicConfigs returns a topic's configs by name, only those that are named if any is.
+// TopicConfigs returns the named configs of a topic, or all if names is empty.
 func (c *Client) TopicConfigs(ctx context.Context, topic string, names ...string) ([]Config, error) {
 	return c.configs(ctx, kmsg.ConfigResourceTypeTopic, topic, names)
 }
 
-// GroupConfigs returns a group's configs by name, only those that are named if any is.
+// GroupConfigs returns the named configs of a group, or all if names is empty.
 func (c *Client) GroupConfigs(ctx context.Context, group string, names ...string) ([]Config, error) {
 	return c.configs(ctx, kmsg.ConfigResourceTypeGroupConfig, group, names)
 }
 
-// NodeConfigs returns the settings of the node at the bootstrap address, only those that are named if any is.
+// NodeConfigs returns the named settings of the bootstrap node, or all if names is empty.
 func (c *Client) NodeConfigs(ctx context.Context, names ...string) ([]Config, error) {
 	return c.configs(ctx, kmsg.ConfigResourceTypeBroker, c.nodeName(), names)
 }
 
 func (c *Client) nodeName() string { return strconv.Itoa(int(c.node)) }
 
-// configs asks for more than kadm does: what a config means, and those of groups.
+// configs sends DescribeConfigs directly, because kadm supports neither documentation nor group configs.
 func (c *Client) configs(ctx context.Context, kind kmsg.ConfigResourceType, name string, names []string) ([]Config, error) {
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.IncludeSynonyms, r.IncludeDocumentation = true, true
@@ -54,7 +54,7 @@ func (c *Client) configs(ctx context.Context, kind kmsg.ConfigResourceType, name
 		return nil, err
 	}
 	if len(answer.Resources) != 1 {
-		return nil, fmt.Errorf("%w: %d answers about the configs of one %v", ErrProtocol, len(answer.Resources), kind)
+		return nil, fmt.Errorf("%w: %d results when describing the configs of one %v", ErrProtocol, len(answer.Resources), kind)
 	}
 	found := &answer.Resources[0]
 	if err := refusedCode(found.ErrorCode, found.ErrorMessage); err != nil {
@@ -102,17 +102,17 @@ func sourceName(s kmsg.ConfigSource) string {
 	}
 }
 
-// AlterTopic changes a topic's configs, all of them or none.
+// AlterTopic changes a topic's configs atomically.
 func (c *Client) AlterTopic(ctx context.Context, topic string, changes ...ConfigChange) error {
 	return c.alter(ctx, kmsg.ConfigResourceTypeTopic, topic, changes)
 }
 
-// AlterGroup changes a group's configs, all of them or none.
+// AlterGroup changes a group's configs atomically.
 func (c *Client) AlterGroup(ctx context.Context, group string, changes ...ConfigChange) error {
 	return c.alter(ctx, kmsg.ConfigResourceTypeGroupConfig, group, changes)
 }
 
-// AlterNode changes settings of the node at the bootstrap address while it runs, or of all nodes; all of them or none.
+// AlterNode atomically changes dynamic settings of the bootstrap node, or of all nodes.
 func (c *Client) AlterNode(ctx context.Context, everywhere bool, changes ...ConfigChange) error {
 	name := ""
 	if !everywhere {
@@ -137,19 +137,19 @@ func (c *Client) alter(ctx context.Context, kind kmsg.ConfigResourceType, name s
 		return err
 	}
 	if len(answer.Resources) != 1 {
-		return fmt.Errorf("%w: %d answers to one change of configs", ErrProtocol, len(answer.Resources))
+		return fmt.Errorf("%w: %d results for one config change", ErrProtocol, len(answer.Resources))
 	}
 	return refusedCode(answer.Resources[0].ErrorCode, answer.Resources[0].ErrorMessage)
 }
 
-// AtNode returns a client whose NodeConfigs and AlterNode mean another node. Both share their connections.
+// AtNode returns a client whose NodeConfigs and AlterNode address node id. It shares c's connections.
 func (c *Client) AtNode(id int32) *Client {
 	other := *c
 	other.node = id
 	return &other
 }
 
-// Changes sets some configs, in the order of their names, and unsets others.
+// Changes builds the changes that set the configs in set, sorted by name, and delete those in unset.
 func Changes(set map[string]string, unset []string) (changes []ConfigChange) {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		value := set[name]

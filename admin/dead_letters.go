@@ -16,13 +16,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// letters are a group's dead letters in one queue.
+// deadLetterRange is the offset range of a group's dead letters in one queue.
 type letters struct {
 	queue      client.Queue
 	first, end int64
 }
 
-// lettersOf finds where a group's dead letters are.
+// deadLetterRanges returns the queues and offset ranges of a group's dead letters.
 func lettersOf(ctx context.Context, c *client.Client, group string) (all []letters, sum int64, err error) {
 	queues, err := c.Queues(ctx, image.DeadLetterTopic(group))
 	if refused := new(client.Refused); errors.As(err, &refused) && refused.Code == remoting.TopicNotExist {
@@ -38,7 +38,7 @@ func lettersOf(ctx context.Context, c *client.Client, group string) (all []lette
 	return all, sum, err
 }
 
-// each reads the letters up to the end that was found, oldest first in each queue.
+// each calls do for the dead letters between from and l.end, oldest first.
 func (l *letters) each(ctx context.Context, c *client.Client, from int64, do func(client.Message) error) error {
 	for at := max(from, l.first); at < l.end; {
 		page, err := c.Pull(ctx, l.queue, client.PullOptions{Offset: at, Max: pullMessages})
@@ -65,7 +65,7 @@ func (l *letters) each(ctx context.Context, c *client.Client, from int64, do fun
 type DeadGroup struct {
 	Group    string    `json:"group"`
 	Messages int64     `json:"messages"`
-	Last     time.Time `json:"last"` // when the latest of them was given up
+	Last     time.Time `json:"last"` // when the newest message was dead-lettered
 }
 
 // DeadGroups lists the groups that have dead letters.
@@ -104,7 +104,7 @@ func DeadGroups(ctx context.Context, c *client.Client) ([]DeadGroup, error) {
 	return groups, nil
 }
 
-// OriginTopic is the topic in which the group found the message first.
+// OriginTopic returns the topic from which the group originally consumed the message.
 func OriginTopic(m *client.Message) string {
 	if topic := m.Properties["DLQ_ORIGIN_TOPIC"]; topic != "" {
 		return topic
@@ -112,7 +112,7 @@ func OriginTopic(m *client.Message) string {
 	return m.Properties["RETRY_TOPIC"]
 }
 
-// DeadLetters returns a group's latest dead letters, the latest first, and how many it has.
+// DeadLetters returns a group's newest dead letters, newest first, and their total count.
 func DeadLetters(ctx context.Context, c *client.Client, group string, most int) ([]client.Message, int64, error) {
 	all, sum, err := lettersOf(ctx, c, group)
 	if err != nil {
@@ -132,7 +132,7 @@ func DeadLetters(ctx context.Context, c *client.Client, group string, most int) 
 	return found[:min(len(found), most)], sum, nil
 }
 
-// PurgeDeadLetters deletes a group's dead letters and counts them.
+// PurgeDeadLetters deletes a group's dead letters and returns their count.
 func PurgeDeadLetters(ctx context.Context, c *client.Client, group string) (int64, error) {
 	all, sum, err := lettersOf(ctx, c, group)
 	if err != nil {
@@ -146,7 +146,8 @@ func PurgeDeadLetters(ctx context.Context, c *client.Client, group string) (int6
 	return sum, nil
 }
 
-// ResendDeadLetters sends dead letters to a topic, or to the group's retry topic. Without places it sends all, and deletes them.
+// ResendDeadLetters sends the dead letters at the given locations to a topic, or to the group's retry topic. If no
+// location is given, it sends all dead letters and deletes them.
 func ResendDeadLetters(ctx context.Context, c *client.Client, group, to string, places []string) (sent int, topic string, err error) {
 	r := &resending{client: c, group: group, to: to, places: map[string]bool{}}
 	for _, place := range places {
@@ -158,13 +159,13 @@ func ResendDeadLetters(ctx context.Context, c *client.Client, group, to string, 
 	return r.sent, r.target(), nil
 }
 
-// resending sends dead letters again.
+// resender holds the state of one ResendDeadLetters call.
 type resending struct {
 	client    *client.Client
 	group, to string
-	places    map[string]bool // none: all
+	places    map[string]bool // empty means all
 	sent      int
-	queues    []client.Queue // of the topic that is named
+	queues    []client.Queue // queues of the target topic
 }
 
 func (r *resending) target() string {
@@ -211,8 +212,8 @@ func (r *resending) run(ctx context.Context) error {
 	return nil
 }
 
-// atFirst is a message as it was before anybody failed to consume it: what it has been through since is forgotten. Headers of a Kafka record
-// stay, whatever they are called; behind them, from ORIGIN_MESSAGE_ID on, stands what brokers have noted.
+// originalMessage returns m as first produced, without the properties added by retries. The headers of a Kafka record
+// are kept regardless of their names; broker-added properties follow them, starting at ORIGIN_MESSAGE_ID.
 func atFirst(m *client.Message) *client.Outgoing {
 	out := &client.Outgoing{Body: m.Body, Flag: m.Flag, FromKafka: m.ID == ""}
 	for _, p := range m.Ordered {
@@ -227,14 +228,14 @@ func atFirst(m *client.Message) *client.Outgoing {
 	return out
 }
 
-// send sends a message once more.
+// send resends one message.
 func (r *resending) send(ctx context.Context, from client.Queue, m *client.Message) error {
 	out := atFirst(m)
 	at := from.Beside(r.target())
 	if r.to != "" {
 		at = r.queues[r.sent%len(r.queues)]
 	} else if origin := OriginTopic(m); origin != "" {
-		out.Properties = append(out.Properties, client.Property{Name: "RETRY_TOPIC", Value: origin}) // consumers take it for a message of that topic
+		out.Properties = append(out.Properties, client.Property{Name: "RETRY_TOPIC", Value: origin}) // consumers see the original topic
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

@@ -13,10 +13,10 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// searchedDelayed bounds the delayed messages of a broker among which a key is looked for: they are in no index.
+// searchedDelayed limits the delayed messages scanned per broker in a search by key, since they are not indexed.
 const searchedDelayed = 10_000
 
-// ListDelayed asks every broker, and puts together what falls due first. Topic and key may be empty.
+// ListDelayed queries all brokers and returns the messages that are due first. Topic and key may be empty.
 func ListDelayed(ctx context.Context, c *client.Client, topic, key string, limit int) (*remoting.DelayedList, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -36,7 +36,7 @@ func ListDelayed(ctx context.Context, c *client.Client, topic, key string, limit
 	return all, nil
 }
 
-// delayedAt asks a broker for page after page.
+// delayedAt pages through the delayed messages of one broker.
 func delayedAt(ctx context.Context, c *client.Client, b client.Broker, topic, key string, limit int) (all remoting.DelayedList, err error) {
 	for next, seen := "", 0; len(all.Delayed) < limit && seen < searchedDelayed; {
 		wanted := limit - len(all.Delayed)
@@ -50,7 +50,7 @@ func delayedAt(ctx context.Context, c *client.Client, b client.Broker, topic, ke
 		}
 		var page remoting.DelayedList
 		if err := json.Unmarshal(answer.Body, &page); err != nil {
-			return all, fmt.Errorf("the list of delayed messages: %w", err)
+			return all, fmt.Errorf("decoding delayed message list: %w", err)
 		}
 		if key != "" {
 			seen += len(page.Delayed)
@@ -65,7 +65,7 @@ func delayedAt(ctx context.Context, c *client.Client, b client.Broker, topic, ke
 	return all, nil
 }
 
-// PartitionOf is a queue's number in its topic; where a node of an earlier version does not tell it, that on its broker.
+// PartitionOf returns the partition number, or the broker-local queue id if an older node did not report one.
 func PartitionOf(partition *int32, queue int32) int32 {
 	if partition != nil {
 		return *partition
@@ -73,12 +73,12 @@ func PartitionOf(partition *int32, queue int32) int32 {
 	return queue
 }
 
-// readHandle finds what a recall handle is about: its second word is the topic, the third the broker.
+// readHandle parses a recall handle: its second field is the topic and its third the broker.
 func readHandle(ctx context.Context, c *client.Client, handle string) (topic string, at client.Broker, err error) {
 	plain, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(handle, "="))
 	words := strings.Split(string(plain), " ")
 	if err != nil || len(words) != 5 {
-		return "", at, fmt.Errorf("%w: %.40q is no recall handle", ErrUsage, handle)
+		return "", at, fmt.Errorf("%w: invalid recall handle %.40q", ErrUsage, handle)
 	}
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -89,10 +89,10 @@ func readHandle(ctx context.Context, c *client.Client, handle string) (topic str
 			return words[1], b, nil
 		}
 	}
-	return "", at, fmt.Errorf("the handle is of broker %q, which is not reached at the moment", words[2])
+	return "", at, fmt.Errorf("broker %q of the recall handle is currently unavailable", words[2])
 }
 
-// DeliverNow has messages delivered: those of a topic at every broker, those that handles name where they wait.
+// DeliverNow delivers delayed messages immediately: those named by handles, and all of topic if it is not empty.
 func DeliverNow(ctx context.Context, c *client.Client, topic string, handles []string) (sum int64, err error) {
 	ask := func(b client.Broker, topic, handle string) error {
 		answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", handle))
@@ -127,7 +127,7 @@ func DeliverNow(ctx context.Context, c *client.Client, topic string, handles []s
 	return sum, nil
 }
 
-// Recall takes a delayed message back.
+// Recall cancels a delayed message.
 func Recall(ctx context.Context, c *client.Client, handle string) (id, topic string, err error) {
 	topic, broker, err := readHandle(ctx, c, handle)
 	if err != nil {

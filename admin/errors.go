@@ -14,13 +14,13 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// The kinds of errors. See Kind.
+// Error kinds. See Kind.
 var (
-	ErrUsage       = errors.New("usage") // the arguments make no sense
+	ErrUsage       = errors.New("usage") // invalid arguments
 	ErrNotFound    = errors.New("not found")
-	ErrConflict    = errors.New("conflict") // with the present state
+	ErrConflict    = errors.New("conflict") // conflicts with the current state
 	ErrForbidden   = errors.New("forbidden")
-	ErrUnavailable = errors.New("unavailable") // another try may succeed
+	ErrUnavailable = errors.New("unavailable") // a retry may succeed
 )
 
 func notFound(format string, args ...any) error {
@@ -47,14 +47,14 @@ var kinds = []struct {
 		[]remoting.ResponseCode{remoting.SystemBusy, remoting.ServiceNotAvailable}},
 }
 
-// Kind classifies a verb's error, whichever protocol it came by. It is nil for other refusals.
+// Kind classifies the error of an operation over either protocol. It returns nil for unclassified errors.
 func Kind(err error) error {
 	for _, k := range kinds {
 		if errors.Is(err, k.kind) || slices.ContainsFunc(k.errors, func(e error) bool { return errors.Is(err, e) }) || refusedWith(err, k.codes...) {
 			return k.kind
 		}
 	}
-	// RocketMQ has no code of its own for a shard without a majority.
+	// RocketMQ has no dedicated response code for a shard without a quorum.
 	if leaderless(silent(err)) || refusedWith(err, remoting.SystemError) && strings.Contains(err.Error(), "in-sync replicas not enough") {
 		return ErrUnavailable
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// FindByKey returns the messages with a key, the latest first. None is an error.
+// FindByKey returns the messages with a key, newest first. It returns an error if there are none.
 func FindByKey(ctx context.Context, c *client.Client, topic string, q client.Query) ([]client.Message, error) {
 	found, err := c.Find(ctx, topic, q)
 	if err == nil && len(found) == 0 {
@@ -25,10 +25,11 @@ func within(q client.Query) string {
 	if q.Begin.IsZero() && q.End.IsZero() {
 		return ""
 	}
-	return " that was stored in that time (--begin, --end)"
+	return " in that time range (--begin, --end)"
 }
 
-// FindByID takes an id for a unique one first, where there is a topic: both kinds may have the same form.
+// FindByID finds a message by id. If a topic is given, the id is first tried as a unique id and then as an offset id,
+// because the two can have the same format.
 func FindByID(ctx context.Context, c *client.Client, topic string, q client.Query) ([]client.Message, error) {
 	q.Unique = true
 	if topic != "" {
@@ -49,7 +50,7 @@ func FindByID(ctx context.Context, c *client.Client, topic string, q client.Quer
 	m, err := c.View(ctx, q.Key)
 	var refused *client.Refused
 	if errors.As(err, &refused) && refused.Code != remoting.NoPermission {
-		err = notFound("there is no message with the id %q: %s", q.Key, refused.Remark)
+		err = notFound("message with id %q not found: %s", q.Key, refused.Remark)
 	}
 	if err != nil {
 		return nil, err
@@ -57,7 +58,7 @@ func FindByID(ctx context.Context, c *client.Client, topic string, q client.Quer
 	return []client.Message{m}, nil
 }
 
-// FindByOffset returns the one message at an offset of a partition or, if a broker is named, of one of its queues.
+// FindByOffset returns the message at an offset of a partition or, if broker is set, of one of that broker's queues.
 func FindByOffset(ctx context.Context, c *client.Client, topic string, queue int32, broker string, offset int64) ([]client.Message, error) {
 	queues, err := c.Queues(ctx, topic)
 	if err != nil {
@@ -65,7 +66,7 @@ func FindByOffset(ctx context.Context, c *client.Client, topic string, queue int
 	}
 	at := slices.IndexFunc(queues, func(q client.Queue) bool { return isQueue(&q, queue, broker) })
 	if at < 0 {
-		return nil, notFound("topic %q has no queue %d, it has %s", topic, queue, text.Count(len(queues), "queue"))
+		return nil, notFound("topic %q has no queue %d; it has %s", topic, queue, text.Count(len(queues), "queue"))
 	}
 	page, err := c.Pull(ctx, queues[at], client.PullOptions{Offset: offset, Max: 1})
 	if err != nil {
@@ -79,14 +80,14 @@ func FindByOffset(ctx context.Context, c *client.Client, topic string, queue int
 		case first == end:
 			return nil, notFound("queue %d of topic %q is empty; its next offset is %d", queue, topic, end)
 		case first <= offset && offset < end:
-			return nil, notFound("offset %d in queue %d of topic %q is no message that readers see", offset, queue, topic)
+			return nil, notFound("offset %d in queue %d of topic %q is not a message visible to consumers", offset, queue, topic)
 		}
-		return nil, notFound("queue %d of topic %q has no offset %d, it has %d to %d", queue, topic, offset, first, end-1)
+		return nil, notFound("queue %d of topic %q has no offset %d; its offsets are %d to %d", queue, topic, offset, first, end-1)
 	}
 	return page.Messages, nil
 }
 
-// isQueue says whether a number means a queue: as a partition's or, if a broker is named, as that of one of its queues.
+// isQueue reports whether number identifies q: as a partition number or, if broker is set, as a queue id on it.
 func isQueue(q *client.Queue, number int32, broker string) bool {
 	if broker != "" {
 		return q.Broker == broker && q.Number == number

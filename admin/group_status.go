@@ -15,19 +15,19 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// GroupStatus is a group with what Kafka's protocol does not tell of it.
+// GroupStatus is a group description plus state that the Kafka protocol does not expose.
 type GroupStatus struct {
 	GroupDescription
 	Paused bool                 `json:"paused,omitempty"`
 	Lent   []remoting.LentQueue `json:"lent,omitempty"`
 }
 
-// GroupStatus describes a group. Lent is left out for users who may not describe the cluster.
+// GroupStatus describes a group. InFlight is omitted if the user is not authorized to describe the cluster.
 func (c *Client) GroupStatus(ctx context.Context, rocket RocketDialer, name string) (s GroupStatus, err error) {
 	if s.GroupDescription, err = c.DescribeGroup(ctx, name); err != nil {
 		return s, err
 	}
-	// Brokers that know no configs of groups pause none.
+	// A broker without group configs cannot pause groups.
 	configs, err := c.GroupConfigs(ctx, name, controller.ConsumeEnable)
 	s.Paused = err == nil && len(configs) == 1 && configs[0].Value != nil && *configs[0].Value == "false"
 	if s.Lent, err = lentTo(ctx, rocket, &s.GroupDescription); Kind(err) == ErrForbidden {
@@ -36,7 +36,8 @@ func (c *Client) GroupStatus(ctx context.Context, rocket RocketDialer, name stri
 	return s, err
 }
 
-// lentTo lists the partitions of which members of a group have messages that they have not acknowledged. Only share groups have any, and groups that pop.
+// inFlightQueues lists the partitions in which a group has unacknowledged messages. Only share groups and POP groups
+// have any.
 func lentTo(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]remoting.LentQueue, error) {
 	if !slices.ContainsFunc(g.Offsets, func(p Progress) bool { return p.Metadata == rocketcore.LentMetadata }) {
 		return nil, nil
@@ -45,7 +46,7 @@ func lentTo(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]re
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = c.Close() }() // every answer has arrived
+	defer func() { _ = c.Close() }() // all responses have been read
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return nil, err
@@ -58,7 +59,7 @@ func lentTo(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]re
 		}
 		var list remoting.LentList
 		if err := json.Unmarshal(answer.Body, &list); err != nil {
-			return nil, fmt.Errorf("the list of popped messages: %w", err)
+			return nil, fmt.Errorf("decoding in-flight message list: %w", err)
 		}
 		all = append(all, list.Queues...)
 	}
@@ -68,19 +69,19 @@ func lentTo(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]re
 	return all, nil
 }
 
-// PauseGroup gives a group of RocketMQ consumers no messages until it is resumed.
+// PauseGroup stops delivery to a RocketMQ consumer group until it is resumed.
 func (c *Client) PauseGroup(ctx context.Context, name string) error {
 	g, err := c.DescribeGroup(ctx, name)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return fmt.Errorf("group %q: %w", name, err)
 	}
 	if g.Kind != "" && len(g.Members) > 0 {
-		return conflict("group %q has Kafka consumers, which fetch without saying for which group; stop them instead", name)
+		return conflict("cannot pause group %q: Kafka fetch requests do not identify the group; stop its consumers instead", name)
 	}
 	return c.AlterGroup(ctx, name, ConfigChange{Name: controller.ConsumeEnable, Value: new("false")})
 }
 
-// ResumeGroup ends a pause.
+// ResumeGroup resumes a paused group.
 func (c *Client) ResumeGroup(ctx context.Context, name string) error {
 	return c.AlterGroup(ctx, name, ConfigChange{Name: controller.ConsumeEnable})
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// Group is a line of a list of groups. Kind is the protocol type: "consumer", "share", "connect", or "" for groups of RocketMQ's
-// consumers and of those that only commit. Protocol is "classic", "consumer" (KIP-848) or "share" (KIP-932) where the group is described.
+// Group is an entry in a group listing. Kind is the protocol type: "consumer", "share", "connect", or "" for RocketMQ
+// groups and groups that only commit offsets. Protocol is "classic", "consumer" (KIP-848) or "share" (KIP-932); it is
+// set only in descriptions.
 type Group struct {
 	Name     string `json:"group"`
 	Kind     string `json:"kind"`
@@ -22,32 +23,33 @@ type Group struct {
 	Protocol string `json:"protocol,omitempty"`
 }
 
-// GroupDescription is what the cluster knows of one group.
+// GroupDescription describes a group, its members and its offsets.
 type GroupDescription struct {
 	Group
-	Epoch    int32      `json:"epoch,omitempty"`    // of a group of the consumer protocol, or a share group
-	Assignor string     `json:"assignor,omitempty"` // that shares out in such a group
+	Epoch    int32      `json:"epoch,omitempty"`    // consumer-protocol and share groups only
+	Assignor string     `json:"assignor,omitempty"` // server-side assignor of such a group
 	Members  []Member   `json:"members"`
 	Offsets  []Progress `json:"offsets"`
 }
 
-// Member is one member of a group. Assigned are its partitions by topic, as far as the group's protocol tells: of RocketMQ's consumers those that
-// consume in order have some, which they have locked.
+// Member is a group member. Assigned holds its partitions by topic, if the group's protocol exposes them. Among
+// RocketMQ consumers only orderly consumers have an assignment: the queues that they have locked.
 type Member struct {
 	ID       string             `json:"id"`
 	Instance string             `json:"instance,omitempty"`
 	Client   string             `json:"client"`
 	Host     string             `json:"host"`
 	Assigned map[string][]int32 `json:"assigned,omitempty"`
-	Epoch    int32              `json:"epoch,omitempty"`   // of a member of a consumer group
-	Target   map[string][]int32 `json:"target,omitempty"`  // what such a member is on the way to
-	Pattern  string             `json:"pattern,omitempty"` // the regular expression by which it subscribes
+	Epoch    int32              `json:"epoch,omitempty"`   // consumer protocol member epoch
+	Target   map[string][]int32 `json:"target,omitempty"`  // target assignment, if different from Assigned
+	Pattern  string             `json:"pattern,omitempty"` // subscription regular expression
 
-	topics []string // that it names
+	topics []string // subscribed topics
 }
 
-// Progress is how far a group is in a partition. End is -1 and Lag 0 where the partition is not there any more. LagMs is how old
-// the first record is that the group has yet to read. Committed is -1 where the group has committed nothing: Lag counts from where it would begin.
+// Progress is a group's position in a partition. If the partition no longer exists, End is -1 and Lag is 0. LagMs is
+// the age of the first unconsumed record. If the group has no committed offset, Committed is -1 and Lag counts from the
+// offset at which the group would start.
 type Progress struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -58,12 +60,12 @@ type Progress struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
-// Groups lists the groups of all nodes by name, those in one of the states if any is named.
+// Groups lists the groups of all nodes, sorted by name and optionally filtered by state.
 func (c *Client) Groups(ctx context.Context, states ...string) (groups []Group, err error) {
 	return c.GroupsOf(ctx, nil, states...)
 }
 
-// GroupsOf lists the groups of some protocols, classic, consumer and share, or of all if none is named.
+// GroupsOf is like Groups but also filters by protocol (classic, consumer, share), if any is given.
 func (c *Client) GroupsOf(ctx context.Context, protocols []string, states ...string) (groups []Group, err error) {
 	var listed kadm.ListedGroups
 	err = whileLeadersChange(ctx, electionTimeout, func() error {
@@ -76,18 +78,18 @@ func (c *Client) GroupsOf(ctx context.Context, protocols []string, states ...str
 	return groups, err
 }
 
-// DescribeGroup returns a group with its members, its offsets and its lag, in records and in time. If there is none the error wraps
-// kerr.GroupIDNotFound.
+// DescribeGroup returns a group's members, offsets and lag in records and in time. If the group does not exist, the
+// error wraps kerr.GroupIDNotFound.
 func (c *Client) DescribeGroup(ctx context.Context, name string) (GroupDescription, error) {
 	return c.describeGroup(ctx, name, true)
 }
 
-// GroupLag is DescribeGroup without the times, which are read from the log.
+// GroupLag is like DescribeGroup but omits the time lag, which requires reading the log.
 func (c *Client) GroupLag(ctx context.Context, name string) (GroupDescription, error) {
 	return c.describeGroup(ctx, name, false)
 }
 
-// describeGroup returns what is known of a group where some partitions have no leader for longer than an election takes.
+// describeGroup returns a partial description if some partitions stay leaderless for longer than electionTimeout.
 func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d GroupDescription, err error) {
 	found := false
 	err = whileLeadersChange(ctx, electionTimeout, func() error {
@@ -100,7 +102,7 @@ func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d G
 		slices.SortFunc(d.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 		committed, err := c.admin.FetchOffsets(ctx, name)
 		err = cmp.Or(err, committed.Error())
-		if d.Protocol == shareGroup && errors.Is(err, kerr.GroupIDNotFound) { // Apache Kafka keeps them apart
+		if d.Protocol == shareGroup && errors.Is(err, kerr.GroupIDNotFound) { // Apache Kafka stores share offsets separately
 			committed, err = c.sharedOffsets(ctx, name)
 		}
 		if err != nil {
@@ -124,8 +126,8 @@ func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d G
 	return d, err
 }
 
-// group returns a group without its offsets, and the topics that its members read: true are those that all who read them begin at the end of
-// partitions in which nothing is committed.
+// group returns a group without its offsets, and its subscribed topics. A topic maps to true if all its subscribers
+// start at the end of partitions that have no committed offset.
 func (c *Client) group(ctx context.Context, name string) (d GroupDescription, reads map[string]bool, err error) {
 	d = GroupDescription{Group: Group{Name: name, Protocol: "classic"}, Members: []Member{}, Offsets: []Progress{}}
 	groups, err := c.admin.DescribeGroups(ctx, name)
@@ -149,7 +151,8 @@ func (c *Client) group(ctx context.Context, name string) (d GroupDescription, re
 	return d, topicsOf(&g), nil
 }
 
-// addConsumers describes a group of the consumer protocol (KIP-848); false if it is none, or the brokers know no such groups.
+// addConsumers describes a consumer-protocol group (KIP-848). It returns false if the group is of another type or the
+// brokers do not support the protocol.
 func (c *Client) addConsumers(ctx context.Context, d *GroupDescription) bool {
 	groups, err := c.admin.DescribeConsumerGroups(ctx, d.Name)
 	g, ok := groups[d.Name]
@@ -174,10 +177,11 @@ func (c *Client) addConsumers(ctx context.Context, d *GroupDescription) bool {
 	return true
 }
 
-// shareGroup is the protocol of share groups, and their protocol type.
+// shareGroup is both the protocol name and the protocol type of share groups.
 const shareGroup = "share"
 
-// addSharers describes a share group (KIP-932); false if it is none, or the brokers know no such groups.
+// addShareMembers describes a share group (KIP-932). It returns false if the group is of another type or the brokers do
+// not support share groups.
 func (c *Client) addSharers(ctx context.Context, d *GroupDescription) bool {
 	groups, err := c.admin.DescribeShareGroups(ctx, d.Name)
 	g, ok := groups[d.Name]
@@ -193,7 +197,7 @@ func (c *Client) addSharers(ctx context.Context, d *GroupDescription) bool {
 	return true
 }
 
-// sharedOffsets are those up to which a share group has settled everything.
+// shareStartOffsets returns a share group's start offsets, below which all records are acknowledged.
 func (c *Client) sharedOffsets(ctx context.Context, name string) (kadm.OffsetResponses, error) {
 	groups, err := c.admin.DescribeShareGroupOffsets(ctx, name)
 	if err = cmp.Or(err, groups.Error()); err != nil {
@@ -216,7 +220,7 @@ func numbersOf(set kadm.TopicsSet) map[string][]int32 {
 	return numbers
 }
 
-// reads are the topics that members name or have.
+// reads returns the topics that members subscribe to or are assigned.
 func (d *GroupDescription) reads() map[string]bool {
 	reads := map[string]bool{}
 	for i := range d.Members {
@@ -235,7 +239,7 @@ func memberOf(protocolType string, from *kadm.DescribedGroupMember) Member {
 	if from.InstanceID != nil {
 		m.Instance = *from.InstanceID
 	}
-	if assigned, ok := from.Assigned.AsConsumer(); ok { // what another protocol assigns is its own business
+	if assigned, ok := from.Assigned.AsConsumer(); ok { // other protocols have their own assignment format
 		m.Assigned = map[string][]int32{}
 		for _, t := range assigned.Topics {
 			m.Assigned[t.Topic] = t.Partitions
@@ -246,7 +250,8 @@ func memberOf(protocolType string, from *kadm.DescribedGroupMember) Member {
 	return m
 }
 
-// topicsOf are the topics that a group's members read, and whether all that read one begin at the end of partitions in which nothing is committed.
+// topicsOf returns a group's subscribed topics. A topic maps to true if all its subscribers start at the end of
+// partitions that have no committed offset.
 func topicsOf(g *kadm.DescribedGroup) map[string]bool {
 	fromEnd := map[string]bool{}
 	for i := range g.Members {
@@ -259,7 +264,7 @@ func topicsOf(g *kadm.DescribedGroup) map[string]bool {
 	return fromEnd
 }
 
-// subscription is what a member reads. RocketMQ's consumers come without a protocol type.
+// subscription returns a member's subscribed topics. RocketMQ consumers have no protocol type.
 func subscription(protocolType string, joined *kadm.GroupMemberMetadata) (topics []string, fromEnd bool) {
 	if s, ok := joined.AsConsumer(); ok {
 		return s.Topics, string(s.UserData) == kafka.FromEnd
@@ -268,13 +273,13 @@ func subscription(protocolType string, joined *kadm.GroupMemberMetadata) (topics
 	return kafka.Subscribed(protocolType, raw)
 }
 
-// unread is a partition that has records from an offset on which a group has yet to read.
+// backlog is a partition with unconsumed records, starting at offset from.
 type unread struct {
 	*Progress
 	from int64
 }
 
-// progress says how far a group is in the partitions of topics, in order, and where it has records to read.
+// progress returns a group's position in each partition of topics, sorted, and the partitions that have a backlog.
 func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, topics map[string]bool) (all []Progress, behind []unread, err error) {
 	all = []Progress{}
 	if len(topics) == 0 {
@@ -283,7 +288,7 @@ func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, t
 	names := slices.Sorted(maps.Keys(topics))
 	starts, errStarts := c.admin.ListStartOffsets(ctx, names...)
 	ends, errEnds := c.admin.ListEndOffsets(ctx, names...)
-	var begins []int64 // of all
+	var begins []int64 // start offset of each element of all
 	for _, topic := range names {
 		partitions := map[int32]bool{}
 		for n := range committed[topic] {
@@ -303,12 +308,12 @@ func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, t
 				begin = kafka.BeginsAt(start, end, topics[topic])
 			}
 			if begin < 0 {
-				continue // nobody leads it, or it is gone
+				continue // leaderless or deleted
 			}
 			if end >= 0 {
 				p.End, p.Lag = end, max(end-begin, 0)
 			}
-			all, begins = append(all, p), append(begins, max(begin, start)) // retention may have taken what was committed last
+			all, begins = append(all, p), append(begins, max(begin, start)) // retention may have passed the committed offset
 		}
 	}
 	for i := range all {
@@ -319,7 +324,7 @@ func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, t
 	return all, behind, cmp.Or(errStarts, errEnds, retriable(starts), retriable(ends))
 }
 
-// offsetIn is -1 where a leader has not answered.
+// offsetIn returns the listed offset, or -1 if the leader did not respond.
 func offsetIn(listed kadm.ListedOffsets, topic string, partition int32) int64 {
 	if o, ok := listed.Lookup(topic, partition); ok && o.Err == nil {
 		return o.Offset
@@ -327,7 +332,7 @@ func offsetIn(listed kadm.ListedOffsets, topic string, partition int32) int64 {
 	return -1
 }
 
-// retriable is an error of partitions whose leaders change. Those that have been deleted have nothing to read.
+// retriable returns an error if a partition's leader is changing. Deleted partitions are ignored.
 func retriable(listed kadm.ListedOffsets) (err error) {
 	listed.Each(func(o kadm.ListedOffset) {
 		if leaderless(o.Err) && !errors.Is(o.Err, kerr.UnknownTopicOrPartition) {
@@ -354,7 +359,7 @@ func (c *Client) DeleteGroup(ctx context.Context, name string) error {
 	return refused(err, answer.ErrMessage)
 }
 
-// Committed is where a group goes on in the partitions of a topic in which it has an offset.
+// Committed returns a group's committed offsets in a topic.
 func (c *Client) Committed(ctx context.Context, group, topic string) (Cursor, error) {
 	committed, err := c.admin.FetchOffsets(ctx, group)
 	if err = cmp.Or(err, committed.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
@@ -367,14 +372,15 @@ func (c *Client) Committed(ctx context.Context, group, topic string) (Cursor, er
 	return at, nil
 }
 
-// Commit sets a group's offsets in a topic. A group that has members is refused: RocketMQ's would overwrite them unnoticed.
+// Commit sets a group's offsets in a topic. It rejects a group with active members, because RocketMQ consumers would
+// silently overwrite the offsets.
 func (c *Client) Commit(ctx context.Context, group, topic string, at Cursor) error {
 	g, _, err := c.group(ctx, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return err
 	}
 	if len(g.Members) > 0 {
-		return conflict("group %q has members, which commit its offsets", group)
+		return conflict("group %q has active members; stop them before changing its offsets", group)
 	}
 	known, err := c.topic(ctx, topic)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestLagTakesFewRequests: a leader is asked about many partitions at once, also where batches are too large to come together, and where
-// retention has taken what a group committed last.
+// TestLagTakesFewRequests checks that time lag is fetched for many partitions per request, including when batches are
+// too large to share a response and when retention has passed the committed offset.
 func TestLagTakesFewRequests(t *testing.T) {
 	const topics, large, start, committed, end = 2 * agesAsked, 3, 50, 40, 100
 	written := time.Now().Add(-time.Hour).UnixMilli()

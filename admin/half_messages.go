@@ -12,17 +12,17 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// HalfMessage is a message that waits at a broker.
+// HalfMessage is a transactional message that is neither committed nor rolled back.
 type HalfMessage struct {
 	Broker string `json:"broker"`
 	remoting.PreparedMessage
 	at client.Broker
 }
 
-// Place is the message's name among those of all brokers.
+// Location identifies the message across all brokers.
 func (h *HalfMessage) Place() string { return h.Broker + "/" + h.Position }
 
-// HalfMessages lists the oldest undecided messages of a producer group, or of all.
+// HalfMessages lists the oldest half messages of a producer group, or of all groups.
 func HalfMessages(ctx context.Context, c *client.Client, group string, limit int) ([]HalfMessage, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -44,7 +44,7 @@ func HalfMessages(ctx context.Context, c *client.Client, group string, limit int
 	return waiting[:min(len(waiting), limit)], nil
 }
 
-// Resolve ends one message's transaction as its producer would.
+// Resolve commits or rolls back a half message on behalf of its producer.
 func Resolve(ctx context.Context, c *client.Client, position string, commit bool) (topic string, err error) {
 	found, err := findPrepared(ctx, c, position)
 	if err != nil {
@@ -63,7 +63,7 @@ func Resolve(ctx context.Context, c *client.Client, position string, commit bool
 	return found.Topic, nil
 }
 
-// eachPrepared asks a broker for page after page until do returns false.
+// eachPrepared pages through a broker's half messages until do returns false.
 func eachPrepared(ctx context.Context, c *client.Client, b client.Broker, group string, do func(HalfMessage) bool) error {
 	for next := ""; ; {
 		answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.ListHalfMessages).Field("group", group).Field("after", next))
@@ -72,7 +72,7 @@ func eachPrepared(ctx context.Context, c *client.Client, b client.Broker, group 
 		}
 		var page remoting.PreparedList
 		if err := json.Unmarshal(answer.Body, &page); err != nil {
-			return fmt.Errorf("the list of transactional messages: %w", err)
+			return fmt.Errorf("decoding transactional message list: %w", err)
 		}
 		for _, h := range page.Messages {
 			if !do(HalfMessage{b.Name, h, b}) {
@@ -85,7 +85,7 @@ func eachPrepared(ctx context.Context, c *client.Client, b client.Broker, group 
 	}
 }
 
-// findPrepared finds what waits at a position, whose broker need only be named where two have the same.
+// findPrepared finds the half message at a position. The broker name is needed only if the position is ambiguous.
 func findPrepared(ctx context.Context, c *client.Client, position string) (found HalfMessage, err error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -108,7 +108,7 @@ func findPrepared(ctx context.Context, c *client.Client, position string) (found
 	case 1:
 		return found, nil
 	case 0:
-		return found, notFound("no transactional message waits at %q; duolog txn list shows those that do", position)
+		return found, notFound("no pending transactional message at %q; see duolog txn list", position)
 	}
-	return found, fmt.Errorf("messages wait at %s; name one of them", strings.Join(places, " and "))
+	return found, fmt.Errorf("ambiguous position: matches %s; specify one of them", strings.Join(places, " and "))
 }

@@ -17,13 +17,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// ErrLogin says that the peer serves only those who log in.
-var ErrLogin = errors.New("it wants a login")
+// ErrLogin means that the peer requires authentication.
+var ErrLogin = errors.New("authentication required")
 
-// Mechanisms are the ways to log in that the command line has.
+// Mechanisms returns the SASL mechanisms that the command line supports.
 func Mechanisms() []string { return []string{"SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"} }
 
-// mechanism is how to log in, nil for who does not.
+// mechanism returns the SASL mechanism, or nil if no user is set.
 func (s *Security) mechanism() sasl.Mechanism {
 	if s == nil || s.User == "" {
 		return nil
@@ -37,7 +37,7 @@ func (s *Security) mechanism() sasl.Mechanism {
 	return scram.Auth{User: s.User, Pass: s.Password}.AsSha256Mechanism()
 }
 
-// Options make a client of franz-go connect so.
+// Options returns the franz-go options for these settings.
 func (s *Security) Options() []kgo.Opt {
 	options := []kgo.Opt{kgo.Dialer(s.Dial)}
 	if m := s.mechanism(); m != nil {
@@ -46,7 +46,7 @@ func (s *Security) Options() []kgo.Opt {
 	return options
 }
 
-// DialIn connects to a listener for Kafka's clients and logs in, for who speaks another protocol there than franz-go.
+// DialAuthenticated connects to a Kafka listener and authenticates, for callers that do not use franz-go.
 func (s *Security) DialIn(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := s.Dial(ctx, network, address)
 	if m := s.mechanism(); err == nil && m != nil {
@@ -68,7 +68,7 @@ func logIn(ctx context.Context, c net.Conn, address string, m sasl.Mechanism) er
 		return err
 	}
 	if err := kerr.ErrorForCode(begun.ErrorCode); err != nil {
-		return fmt.Errorf("it takes logins by %v: %w", begun.SupportedMechanisms, err)
+		return fmt.Errorf("the broker supports SASL mechanisms %v: %w", begun.SupportedMechanisms, err)
 	}
 	session, message, err := m.Authenticate(ctx, address)
 	for done := false; err == nil && !done; {
@@ -85,17 +85,18 @@ func logIn(ctx context.Context, c net.Conn, address string, m sasl.Mechanism) er
 	return errors.Join(err, c.SetDeadline(time.Time{}))
 }
 
-// wantsLogin says whether a broker that refuses other requests tells its versions all the same, as it does before a login.
+// requiresSASL reports whether a broker that rejects other requests still serves ApiVersions, as it does before
+// authentication.
 func wantsLogin(ctx context.Context, s *Security, address string) bool {
 	c, err := s.Dial(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}
-	defer func() { _ = c.Close() }() // it was only asked
+	defer func() { _ = c.Close() }() // probe connection
 	return c.SetDeadline(time.Now().Add(silence)) == nil && ask(c, kmsg.NewPtrApiVersionsRequest(), new(kmsg.ApiVersionsResponse)) == nil
 }
 
-// ask sends a request of a version without tagged fields, and reads its answer.
+// roundTrip sends a request of a version without tagged fields and reads the response.
 func ask(c net.Conn, r kmsg.Request, answer kmsg.Response) error {
 	const most = 1 << 20
 	if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, r, 1)); err != nil {
@@ -107,7 +108,7 @@ func ask(c net.Conn, r kmsg.Request, answer kmsg.Response) error {
 	}
 	size := binary.BigEndian.Uint32(head[:])
 	if size < 4 || size > most {
-		return fmt.Errorf("%w: an answer of %d bytes", ErrProtocol, size)
+		return fmt.Errorf("%w: invalid response size %d", ErrProtocol, size)
 	}
 	body := make([]byte, size-4)
 	if _, err := io.ReadFull(c, body); err != nil {

@@ -6,15 +6,15 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// Message is a message as JSON, whose body is text where it is text.
+// Message is the JSON form of a message. A valid UTF-8 body is a string; any other body is base64.
 type Message struct {
 	client.Message
 	Body       *string `json:"body,omitempty"`
 	BodyBase64 []byte  `json:"bodyBase64,omitempty"`
-	CutFrom    int     `json:"cutFrom,omitempty"` // the size of the whole body, after Cut
+	CutFrom    int     `json:"cutFrom,omitempty"` // original body size, set by Cut
 }
 
-// Show gives a message that form.
+// Show converts a message to its JSON form.
 func Show(m client.Message) Message {
 	if utf8.Valid(m.Body) {
 		return Message{Message: m, Body: new(string(m.Body))}
@@ -22,7 +22,7 @@ func Show(m client.Message) Message {
 	return Message{Message: m, BodyBase64: m.Body}
 }
 
-// ShowAll is Show of each.
+// ShowAll converts messages to their JSON form.
 func ShowAll(found []client.Message) []Message {
 	out := make([]Message, len(found))
 	for i := range found {
@@ -31,7 +31,7 @@ func ShowAll(found []client.Message) []Message {
 	return out
 }
 
-// Cut shortens the body to so many bytes at most. Text is cut between characters.
+// Cut truncates the body to at most size bytes. Text is truncated at a character boundary.
 func (m *Message) Cut(size int) {
 	whole := m.Message.Body
 	if len(whole) <= size {
@@ -47,13 +47,13 @@ func (m *Message) Cut(size int) {
 	m.Body = new(string(whole[:size]))
 }
 
-// Story is a story as JSON, with the message as other verbs show it.
+// Trace is the JSON form of a message trace.
 type Story struct {
 	Message *Message `json:"message,omitempty"`
 	client.Story
 }
 
-// ShowStories gives stories that form.
+// ShowTraces converts traces to their JSON form.
 func ShowStories(stories []client.Story) []Story {
 	out := make([]Story, len(stories))
 	for i, s := range stories {

@@ -14,9 +14,9 @@ import (
 )
 
 var (
-	// ErrNowhereToGo says that no other node could take a replica.
-	ErrNowhereToGo = errors.New("there is no other node that could take its replicas")
-	// ErrNoPlacement says that the broker does not know duolog's placement requests.
+	// ErrNoTargetNode means that no other node can take a replica.
+	ErrNowhereToGo = errors.New("no other node can take the replicas")
+	// ErrNoPlacement means that the broker does not support duolog's placement requests.
 	ErrNoPlacement = errors.New("the broker does not support placement requests: use an upgraded node, " +
 		"or the command line of the node's own version")
 )
@@ -36,7 +36,7 @@ func (c Cluster) Placement(ctx context.Context, unpinned bool) (*placement.Repor
 	return readReport(resp.ErrorCode, resp.ErrorMessage, &resp.UnknownTags)
 }
 
-// ChangePlacement has an operation carried out, and reports the placement after it.
+// ChangePlacement executes a placement operation and returns the resulting placement.
 func (c Cluster) ChangePlacement(ctx context.Context, change placement.Request) (*placement.Report, error) {
 	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	r.TimeoutMillis = int32(changeTimeout.Milliseconds())
@@ -95,7 +95,7 @@ func (c Cluster) CancelDrain(ctx context.Context, id int32) (partitions int, err
 	return partitions, nil
 }
 
-// partitionsOn counts the partitions of which a node has a replica, or keeps one until a move is complete.
+// partitionsOn counts the partitions with a replica on a node, including replicas that are being moved away.
 func partitionsOn(r *placement.Report, id int32) (partitions int) {
 	for _, s := range r.Shards {
 		if slices.Contains(s.Replicas, image.NodeID(id)) || slices.Contains(s.Leaving, image.NodeID(id)) {

@@ -18,19 +18,19 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// partitioners place keys as clients do that others write with.
+// partitioners map keys to partitions in the same way as common Kafka clients.
 var partitioners = map[string]kgo.Partitioner{
 	"murmur2": kgo.StickyKeyPartitioner(nil),
 	"crc32":   kgo.StickyKeyPartitioner(func(key []byte, partitions int) int { return int(crc32.ChecksumIEEE(key) % uint32(partitions)) }),
 	"fnv1a": kgo.StickyKeyPartitioner(kgo.SaramaCompatHasher(func(key []byte) uint32 {
 		h := fnv.New32a()
-		_, _ = h.Write(key) // a hash takes everything
+		_, _ = h.Write(key) // hash writes never fail
 		return h.Sum32()
 	})),
 }
 
-// QueuesFor finds where a topic's messages go. For one that does not exist these are the places where it would be made. If that is on several
-// brokers, it is made now: only then its partitions have numbers.
+// QueuesFor returns the writable queues of a topic. For a missing topic it returns the queues that auto-creation would
+// create. If those span several brokers, it creates the topic first, because only then are partitions numbered.
 func QueuesFor(ctx context.Context, c *client.Client, topic string) ([]client.Queue, error) {
 	queues, err := c.Queues(ctx, topic)
 	if refused := new(client.Refused); !errors.As(err, &refused) || refused.Code != remoting.TopicNotExist {
@@ -56,36 +56,36 @@ type Outgoing struct {
 	Key, Tag  string
 	Headers   map[string]string
 	Delay     time.Duration
-	Partition int32  // negative: the key chooses, or else each partition has its turn
-	Broker    string // if not empty, Partition is the number of a queue of this broker
+	Partition int32  // if negative, chosen by key, or round-robin without a key
+	Broker    string // if set, Partition is a queue id on this broker
 }
 
-// Sent is where a message was stored.
+// Sent is the location of a stored message.
 type Sent struct {
 	Broker    string `json:"broker"`
 	Offset    int64  `json:"offset"`
 	Partition int32  `json:"partition"`
-	Queue     int32  `json:"queue"`   // Partition by another name
-	QueueID   int32  `json:"queueId"` // among those of the broker
+	Queue     int32  `json:"queue"`   // alias of Partition
+	QueueID   int32  `json:"queueId"` // broker-local queue id
 	Topic     string `json:"topic"`
 }
 
-// Producer sends one message after the other to a topic.
+// Producer sends messages to a topic one at a time.
 type Producer struct {
-	Turn int // chooses the partition of the next message without a key
+	Turn int // round-robin counter for messages without a key
 
 	client      *client.Client
 	queues      []client.Queue
 	partitioner kgo.Partitioner
 }
 
-// IsPartitioner says whether NewProducer takes a name.
+// IsPartitioner reports whether name is a partitioner that NewProducer accepts.
 func IsPartitioner(name string) bool { return partitioners[name] != nil }
 
-// NewProducer finds the partitions of a topic.
+// NewProducer looks up the partitions of a topic and returns a producer for it.
 func NewProducer(ctx context.Context, c *client.Client, topic, partitioner string) (*Producer, error) {
 	if !IsPartitioner(partitioner) {
-		return nil, fmt.Errorf("%w: partitioner is %q, allowed is murmur2, crc32 or fnv1a", ErrUsage, partitioner)
+		return nil, fmt.Errorf("%w: unknown partitioner %q; use murmur2, crc32 or fnv1a", ErrUsage, partitioner)
 	}
 	queues, err := QueuesFor(ctx, c, topic)
 	if err != nil {
@@ -117,7 +117,7 @@ func (p *Producer) Send(ctx context.Context, m *Outgoing) (Sent, error) {
 	}
 	for _, property := range out.Properties {
 		if strings.ContainsAny(property.Name+property.Value, "\x01\x02") {
-			return Sent{}, fmt.Errorf("%w: %.64q has a byte 1 or 2, which separate RocketMQ's properties", ErrUsage, property.Name)
+			return Sent{}, fmt.Errorf("%w: property %.64q contains byte 0x01 or 0x02, which RocketMQ uses as separators", ErrUsage, property.Name)
 		}
 	}
 	q, err := p.choose(m.Key, m.Partition, m.Broker)
@@ -127,7 +127,7 @@ func (p *Producer) Send(ctx context.Context, m *Outgoing) (Sent, error) {
 	return p.send(ctx, q, out)
 }
 
-// Resend stores a copy of a message. In its own topic it stays in its partition.
+// Resend stores a copy of a message. If the topic is the same, so is the partition.
 func (p *Producer) Resend(ctx context.Context, m *client.Message) (Sent, error) {
 	partition := AllPartitions
 	if m.Topic == p.queues[0].Topic {
@@ -150,7 +150,7 @@ func (p *Producer) send(ctx context.Context, q client.Queue, m *client.Outgoing)
 
 // choose picks a message's queue.
 func (p *Producer) choose(key string, number int32, broker string) (client.Queue, error) {
-	topic, partitions := p.queues[0].Topic, len(p.queues)+p.queues[0].Offline // a key keeps its partition while a node is away
+	topic, partitions := p.queues[0].Topic, len(p.queues)+p.queues[0].Offline // keys keep their partition while a node is down
 	switch {
 	case number >= 0:
 	case key == "":
@@ -167,5 +167,5 @@ func (p *Producer) choose(key string, number int32, broker string) (client.Queue
 	if broker == "" && int(number) < partitions {
 		return client.Queue{}, fmt.Errorf("%w: partition %d of topic %q has no leader", ErrUnavailable, number, topic)
 	}
-	return client.Queue{}, notFound("topic %q has no queue %d, only %d", topic, number, len(p.queues))
+	return client.Queue{}, notFound("topic %q has no queue %d (queue count: %d)", topic, number, len(p.queues))
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestPartitioners: keys lie where librdkafka's producer puts them with the partitioner of that name (consistent_random is its own for crc32).
+// TestPartitioners checks that keys map to the same partitions as with librdkafka's partitioner of the same name (its
+// consistent_random is crc32).
 func TestPartitioners(t *testing.T) {
 	queues := make([]client.Queue, 7)
 	for i := range queues {

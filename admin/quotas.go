@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Quota limits what somebody takes of each node.
+// Quota limits a client's usage per node.
 type Quota struct {
-	Entity map[string]string  `json:"entity"` // user, client-id or ip, by name; "" is all that have no quota of their own
+	Entity map[string]string  `json:"entity"` // user, client-id or ip; the name "" is the default entity
 	Limits map[string]float64 `json:"limits"`
 }
 
-// Quotas lists all of them.
+// Quotas lists all client quotas.
 func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 	described, err := c.admin.DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 	return all, nil
 }
 
-// SetQuota sets the limits of one entity, and removes those that are named in gone.
+// SetQuota sets the limits of one entity and deletes the limits named in remove.
 func (c *Client) SetQuota(ctx context.Context, q Quota, gone ...string) error {
 	e := kadm.AlterClientQuotaEntry{}
 	for kind, name := range q.Entity {

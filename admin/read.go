@@ -16,46 +16,46 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// Cursor is a place in a topic: an offset for each partition.
+// Cursor is a position in a topic: one offset per partition.
 type Cursor map[int32]int64
 
-// ReadOptions say what to read of a topic. Reading begins at From; in partitions that it lacks, at Time; without that, at the first record or,
-// backward, behind the last.
+// ReadOptions selects the messages to read. Reading starts at From. Partitions missing from From start at Time or, if
+// Time is zero, at the first record (at the end if Backward is set).
 type ReadOptions struct {
 	From      Cursor
-	Time      time.Time // of storing
+	Time      time.Time // store time
 	Backward  bool
 	Partition *int32 // nil: all
-	Limit     int    // messages
+	Limit     int    // maximum number of messages
 
-	Tag, Filter string // as in a subscription: tags, or SQL92
-	Contains    string // in the body or in a property
+	Tag, Filter string // tag expression and SQL92 filter, as in a subscription
+	Contains    string // substring of the body or of a property value
 
-	// MaxRecords and MaxBytes end the scan once it has passed them. 0: no bound.
+	// MaxRecords and MaxBytes stop the scan once they are reached. 0 means no limit.
 	MaxRecords, MaxBytes int64
 }
 
-// Page is what Read found. It has all matching messages between its two cursors.
+// Page is the result of Read. It contains all matching messages between its two cursors.
 type Page struct {
-	Messages       []client.Message // the oldest first
+	Messages       []client.Message // oldest first
 	Previous, Next Cursor
-	Older, Newer   bool  // there are records before Previous, and from Next on
-	Records, Bytes int64 // that were scanned
-	Exhausted      bool  // the scan has ended at its bound
+	Older, Newer   bool  // whether records exist before Previous, and from Next on
+	Records, Bytes int64 // amount scanned
+	Exhausted      bool  // the scan stopped at MaxRecords or MaxBytes
 }
 
 const (
 	pullMessages = 32
-	// A scan goes through a partition in steps. They grow while they stay well within these bounds.
+	// A partition is scanned in steps. The step size doubles while a step stays below half of these limits.
 	stepMessages = 2048
 	stepBytes    = 2 << 20
-	// filteredStep bounds the offsets of a step where the broker filters, and so reads more than it returns.
+	// filteredStep limits the offsets per step when the broker filters, and so reads more than it returns.
 	filteredStep = 4096
-	// askedAtOnce is how many partitions are asked for their offsets at a time.
+	// seekConcurrency limits the number of concurrent offset lookups.
 	askedAtOnce = 16
 )
 
-// scan merges the partitions of a topic by the times at which messages were stored.
+// scan merges the partitions of a topic by store time.
 type scan struct {
 	ReadOptions
 	client *client.Client
@@ -63,14 +63,14 @@ type scan struct {
 	page   Page
 }
 
-// partitionScan has scanned the offsets between began and at.
+// partitionScan is the scan state of one partition. The offsets between began and at have been scanned.
 type partitionScan struct {
 	queue      client.Queue
 	first, end int64
 	began, at  int64
 	stop       int64 // first or end
 	step       int64
-	found      []client.Message // not yet on the page, in the order of the scan
+	found      []client.Message // matches not yet added to the page, in scan order
 }
 
 // Read returns a page of a topic's messages. It joins no group and does not wait.
@@ -92,7 +92,7 @@ func Read(ctx context.Context, c *client.Client, topic string, o ReadOptions) (P
 	return s.finish(), nil
 }
 
-// Await returns when a partition may have a record at or after a cursor, or when the time is over.
+// Await blocks until a partition may have a record at or after the cursor, or until wait has elapsed.
 func Await(ctx context.Context, c *client.Client, topic string, at Cursor, wait time.Duration) error {
 	queues, err := c.Queues(ctx, topic)
 	if err != nil {
@@ -104,9 +104,9 @@ func Await(ctx context.Context, c *client.Client, topic string, at Cursor, wait 
 	for _, q := range queues {
 		if offset, ok := at[q.Partition]; ok {
 			all.Go(func() {
-				for range ticks.Every(waiting, retryPause) { // brokers may answer early, or refuse during an election
+				for range ticks.Every(waiting, retryPause) { // brokers may respond early, or fail during an election
 					next, err := c.PullBodies(waiting, q, client.PullOptions{Offset: offset, Max: 1, Wait: wait}, func([]byte) {})
-					if err == nil && next != offset || errors.Is(err, client.ErrProtocol) { // the node has gone
+					if err == nil && next != offset || errors.Is(err, client.ErrProtocol) { // ErrProtocol: the node is gone
 						stop()
 					}
 				}
@@ -118,7 +118,7 @@ func Await(ctx context.Context, c *client.Client, topic string, at Cursor, wait 
 	return ctx.Err()
 }
 
-// open finds where to begin in each partition.
+// open finds the start offset in each partition.
 func (s *scan) open(ctx context.Context, topic string) error {
 	queues, err := s.client.Queues(ctx, topic)
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *scan) open(ctx context.Context, topic string) error {
 	}
 	if s.Partition != nil {
 		if queues = slices.DeleteFunc(queues, func(q client.Queue) bool { return q.Partition != *s.Partition }); len(queues) == 0 {
-			return notFound("topic %q has no partition %d, or it has no leader", topic, *s.Partition)
+			return notFound("partition %d of topic %q does not exist or has no leader", *s.Partition, topic)
 		}
 	}
 	var all errgroup.Group
@@ -156,7 +156,8 @@ func (s *scan) seek(ctx context.Context, p *partitionScan) (err error) {
 	return err
 }
 
-// fill scans until every partition has a message or has none left. Partitions take turns, so that they share the bound.
+// fill scans until every partition has a pending match or is exhausted. Partitions are scanned round-robin so that they
+// share the scan limit.
 func (s *scan) fill(ctx context.Context) error {
 	for again := true; again; {
 		again = false
@@ -179,7 +180,8 @@ func (s *scan) fill(ctx context.Context) error {
 
 func (s *scan) brokerFilters() bool { return s.Filter != "" || s.Tag != "" && s.Tag != "*" }
 
-// advance scans one step. Brokers only read forward, so a step backward that turns out too large begins again, smaller.
+// advance scans one step. Brokers only read forward, so a backward step that is too large is retried with a smaller
+// size.
 func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 	from, to := p.at, min(p.at+p.step, p.end)
 	if s.Backward {
@@ -197,7 +199,7 @@ func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 				got, size = append(got, m), size+sizeOf(&m)
 			}
 		}
-		if page.Next <= at { // an open transaction holds the rest back
+		if page.Next <= at { // an open transaction blocks the remaining records
 			if to, p.end = at, at; !s.Backward {
 				p.stop = at
 			}
@@ -217,7 +219,7 @@ func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 	if s.page.Bytes += int64(size); s.brokerFilters() {
 		s.page.Records += to - from
 	} else {
-		s.page.Records += int64(len(got)) // the gaps of a compacted topic cost nothing
+		s.page.Records += int64(len(got)) // compaction gaps do not count
 	}
 	p.at, p.found = to, slices.DeleteFunc(got, func(m client.Message) bool { return !contains(&m, s.Contains) })
 	if s.Backward {
@@ -239,7 +241,7 @@ func contains(m *client.Message, wanted string) bool {
 	return bytes.Contains(m.Body, []byte(wanted)) || slices.ContainsFunc(m.Ordered, func(p client.Property) bool { return strings.Contains(p.Value, wanted) })
 }
 
-// nearest is the partition whose message comes next, nil if none has any.
+// nearest returns the partition that holds the next message, or nil if there is none.
 func (s *scan) nearest() (best *partitionScan) {
 	for _, p := range s.parts {
 		if len(p.found) > 0 && (best == nil || p.found[0].Stored.Before(best.found[0].Stored) != s.Backward) {
@@ -249,7 +251,7 @@ func (s *scan) nearest() (best *partitionScan) {
 	return best
 }
 
-// finish sets the cursors. They keep the place in partitions that have no leader at the moment.
+// finish sets the page's cursors. Currently leaderless partitions keep their position.
 func (s *scan) finish() Page {
 	page := s.page
 	page.Previous, page.Next = Cursor{}, Cursor{}

@@ -15,33 +15,34 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// Reset says where a group's offsets are to go. An offset outside of a partition becomes its nearest end.
+// Reset specifies an offset reset. Out-of-range offsets are clamped to the partition's bounds.
 type Reset struct {
-	To     string    `json:"to"` // earliest, latest, or the name of one of the next three fields
+	To     string    `json:"to"` // earliest, latest, offset, shift or time
 	Offset *int64    `json:"offset,omitempty"`
 	Shift  *int64    `json:"shift,omitempty"`
 	Time   time.Time `json:"time,omitzero"`
-	Stored bool      `json:"stored,omitempty"` // Time is that at which records were stored, not their own
-	// Topics has partitions by topic; none mean all. Without topics, the offsets move that the group has.
+	Stored bool      `json:"stored,omitempty"` // Time is the store time, not the record timestamp
+	// Topics lists partitions by topic; an empty list means all partitions. If Topics is empty, all committed offsets
+	// of the group are reset.
 	Topics map[string][]int32 `json:"topics,omitempty"`
 	DryRun bool               `json:"dryRun,omitempty"`
 
-	rocket *client.Client // with Stored: Kafka's protocol knows no such time
+	rocket *client.Client // used with Stored; the Kafka protocol has no store time
 }
 
-// ResetGroup moves the offsets of a group without members.
+// ResetGroup resets the offsets of a group that has no members.
 func (c *Client) ResetGroup(ctx context.Context, rocket RocketDialer, group string, r Reset) (moves []Move, err error) {
 	switch {
 	case r.To == "earliest", r.To == "latest", r.To == "shift" && r.Shift != nil:
 	case r.To == "offset" && r.Offset != nil && *r.Offset >= 0, r.To == "time" && r.Time.UnixMilli() >= 0:
 	default:
-		return nil, fmt.Errorf("%w: to is earliest, latest, offset with an offset from 0, time with a time since 1970, or shift with a shift", ErrUsage)
+		return nil, fmt.Errorf("%w: to must be earliest, latest, offset (with an offset >= 0), time (with a time since 1970) or shift (with a shift)", ErrUsage)
 	}
 	if r.Stored {
 		if r.rocket, err = rocket(ctx); err != nil {
 			return nil, err
 		}
-		defer func() { _ = r.rocket.Close() }() // it only read
+		defer func() { _ = r.rocket.Close() }() // read-only
 	}
 	if moves, err = r.plan(ctx, c, group); err == nil && !r.DryRun {
 		err = c.CommitOffsets(ctx, group, targets(moves))
@@ -52,22 +53,22 @@ func (c *Client) ResetGroup(ctx context.Context, rocket RocketDialer, group stri
 	return moves, nil
 }
 
-// Move is one partition of a reset.
+// Move is the offset change of one partition in a reset.
 type Move struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	From      int64  `json:"from"` // -1: nothing was committed
+	From      int64  `json:"from"` // -1 if no offset was committed
 	To        int64  `json:"to"`
 }
 
-// plan works out where the group's offsets are to go.
+// plan computes the group's new offsets.
 func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, error) {
 	g, err := c.DescribeGroup(ctx, group)
 	switch {
 	case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 		return nil, err
 	case len(g.Members) > 0:
-		return nil, conflict("it has %s, which would overwrite its offsets; stop them first", text.Count(len(g.Members), "member"))
+		return nil, conflict("the group has %s, which would overwrite the offsets; stop them first", text.Count(len(g.Members), "member"))
 	}
 	wanted := map[string][]int32{}
 	maps.Copy(wanted, r.Topics)
@@ -85,7 +86,7 @@ func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, erro
 		}
 	}
 	if len(wanted) == 0 {
-		return nil, errors.New("it has no offsets that could be moved; name topics (--topic)")
+		return nil, errors.New("no committed offsets to reset; specify topics (--topic)")
 	}
 	moves := []Move{}
 	for topic, numbers := range wanted {
@@ -101,7 +102,7 @@ func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, erro
 	return moves, nil
 }
 
-// moves finds the targets in one topic, in all of its partitions if none is named.
+// moves computes the new offsets in one topic, for all partitions if numbers is empty.
 func (r *Reset) moves(ctx context.Context, c *Client, topic string, numbers []int32, committed map[int32]int64) ([]Move, error) {
 	starts, err := c.OffsetsAt(ctx, topic, Earliest)
 	if err != nil {
@@ -130,14 +131,14 @@ func (r *Reset) moves(ctx context.Context, c *Client, topic string, numbers []in
 	for _, number := range slices.Compact(numbers) {
 		start, ok := starts[number]
 		if !ok {
-			return nil, fmt.Errorf("there is no partition %d, or it has no leader", number)
+			return nil, fmt.Errorf("partition %d does not exist or has no leader", number)
 		}
 		m := Move{Topic: topic, Partition: number, From: -1}
 		if from, ok := committed[number]; ok {
 			m.From = from
 		}
 		if _, known := times[number]; !known {
-			return nil, fmt.Errorf("RocketMQ's clients can't read partition %d, so nobody says when its records were stored; leave out --stored", number)
+			return nil, fmt.Errorf("store times of partition %d are unavailable because RocketMQ clients cannot read it; omit --stored", number)
 		}
 		m.To = min(max(r.target(m.From, start, ends[number], times[number]), start), ends[number])
 		moves = append(moves, m)
@@ -145,7 +146,7 @@ func (r *Reset) moves(ctx context.Context, c *Client, topic string, numbers []in
 	return moves, nil
 }
 
-// target is where a partition's offset is to go, if it lies in the partition.
+// target returns a partition's new offset before clamping.
 func (r *Reset) target(from, start, end, atTime int64) int64 {
 	switch r.To {
 	case "earliest":

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Rule is an ACL in the words of the command line.
+// Rule is an ACL in command-line notation.
 type Rule struct {
 	Principal  string `json:"principal"`
 	Host       string `json:"host"`
@@ -23,7 +23,7 @@ type Rule struct {
 	Resource   string `json:"resource"`
 }
 
-// AddRules allows or denies actions, separated by commas, on a resource.
+// AddRules allows or denies a comma-separated list of actions on a resource.
 func (c *Client) AddRules(ctx context.Context, user, actions, about, host string, deny bool) ([]Rule, error) {
 	operations, err := parseActions(actions)
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *Client) AddRules(ctx context.Context, user, actions, about, host string
 	return rulesOf(acls), nil
 }
 
-// Rules lists those about a user that hold for a resource. Both may be empty.
+// Rules lists the ACLs of a user that apply to a resource. An empty user or resource matches all.
 func (c *Client) Rules(ctx context.Context, user, about string) ([]Rule, error) {
 	filter := anyACL()
 	if user != "" {
@@ -67,7 +67,7 @@ func (c *Client) Rules(ctx context.Context, user, about string) ([]Rule, error) 
 	return rulesOf(acls), nil
 }
 
-// RemoveRules removes a user's rules and returns them. Fields that are empty match all.
+// RemoveRules removes a user's ACLs and returns them. Empty fields match all.
 func (c *Client) RemoveRules(ctx context.Context, like Rule) ([]Rule, error) {
 	filter, operations := anyACL(), []image.Operation{image.AnyOperation}
 	filter.Principal = new(principalOf(like.Principal))
@@ -81,7 +81,7 @@ func (c *Client) RemoveRules(ctx context.Context, like Rule) ([]Rule, error) {
 	case "deny":
 		filter.Permission = image.Deny
 	default:
-		return nil, fmt.Errorf("%w: the permission is %q, must be allow or deny", ErrUsage, like.Permission)
+		return nil, fmt.Errorf("%w: invalid permission %q; use allow or deny", ErrUsage, like.Permission)
 	}
 	var err error
 	if like.Operation != "" {
@@ -106,12 +106,12 @@ func (c *Client) RemoveRules(ctx context.Context, like Rule) ([]Rule, error) {
 		removed = append(removed, acls...)
 	}
 	if len(removed) == 0 {
-		return nil, notFound("there is no such rule about %s", *filter.Principal)
+		return nil, notFound("no matching ACL for %s", *filter.Principal)
 	}
 	return rulesOf(removed), nil
 }
 
-// Decision says whether a user may do something.
+// Decision is the result of an authorization check.
 type Decision struct {
 	Allowed   bool   `json:"allowed"`
 	Operation string `json:"operation"`
@@ -120,7 +120,7 @@ type Decision struct {
 	Why       string `json:"why"`
 }
 
-// Explain decides as the node would. From is the client's address, and may be empty.
+// Explain evaluates an authorization check as the node would. from is the client's address and may be empty.
 func (c *Client) Explain(ctx context.Context, user, action, about, from string) (Decision, error) {
 	operations, err := parseActions(action)
 	if err != nil {
@@ -155,7 +155,7 @@ func rulesOf(acls []image.ACL) []Rule {
 	return rows
 }
 
-// resourceName writes a pattern as the command line takes it.
+// resourceName formats a pattern in command-line notation.
 func resourceName(p image.Pattern) string {
 	switch {
 	case p.Type == image.ClusterResource:
@@ -166,7 +166,7 @@ func resourceName(p image.Pattern) string {
 	return strings.ToLower(p.Type.String()) + ":" + p.Name
 }
 
-// parseResource reads one.
+// parseResource parses a pattern in command-line notation.
 func parseResource(text string) (image.Pattern, error) {
 	kind, name, named := strings.Cut(text, ":")
 	t, known := image.ParseResourceType(kind)
@@ -175,7 +175,7 @@ func parseResource(text string) (image.Pattern, error) {
 	case t == image.ClusterResource && (!named || name == image.ClusterName):
 		p.Name = image.ClusterName
 	case !known || !named || name == "":
-		return p, fmt.Errorf("%w: %q is no resource; it is topic:NAME, group:NAME, transactionalid:NAME or cluster", ErrUsage, text)
+		return p, fmt.Errorf("%w: invalid resource %q; use topic:NAME, group:NAME, transactionalid:NAME or cluster", ErrUsage, text)
 	case name != image.Wildcard && strings.HasSuffix(name, "*"):
 		p.Match, p.Name = image.Prefixed, strings.TrimSuffix(name, "*")
 	}
@@ -189,7 +189,7 @@ func principalOf(user string) string {
 	return "User:" + user
 }
 
-// parseActions reads operations, also by the words that RocketMQ has for them.
+// parseActions parses operation names, including RocketMQ's pub and sub.
 func parseActions(list string) (operations []image.Operation, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		switch strings.ToLower(name) {
@@ -200,14 +200,14 @@ func parseActions(list string) (operations []image.Operation, err error) {
 		}
 		o, known := image.ParseOperation(strings.ReplaceAll(name, "-", ""))
 		if !known {
-			return nil, fmt.Errorf("%w: there is no action %q; there are read, write, create, delete, alter, describe and others (duolog acl --help)", ErrUsage, name)
+			return nil, fmt.Errorf("%w: unknown action %q; use read, write, create, delete, alter, describe or another action from duolog acl --help", ErrUsage, name)
 		}
 		operations = append(operations, o)
 	}
 	return operations, nil
 }
 
-// permissionsOff says what to do where rules are not taken.
+// withAuthorizerHint adds a hint to the error returned when authorization is disabled.
 func permissionsOff(err error) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return fmt.Errorf("%w; start all nodes with authorizer.class.name (duolog config explain authorizer.class.name)", err)
@@ -215,12 +215,12 @@ func permissionsOff(err error) error {
 	return err
 }
 
-// anyACL matches all rules.
+// anyACL returns a filter that matches all ACLs.
 func anyACL() controller.ACLFilter {
 	return controller.ACLFilter{Type: image.AnyResource, Match: image.AnyPattern, Operation: image.AnyOperation, Permission: image.AnyPermission}
 }
 
-// permissionsOf reads a node's settings of permissions, and the rules.
+// loadAuthorizer reads a node's authorization settings and the ACLs.
 func permissionsOf(ctx context.Context, c *Client) (*authorizer.Settings, *image.Image, error) {
 	settings, img := &authorizer.Settings{}, new(image.Image)
 	configs, err := c.NodeConfigs(ctx, "authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found")

@@ -12,24 +12,24 @@ import (
 	"time"
 )
 
-// Security is how a client connects. Nil and the zero value are without TLS and without a login.
+// Security holds a client's connection settings. Nil and the zero value mean no TLS and no authentication.
 type Security struct {
-	TLS *tls.Config // its host is that of the address that is dialled
+	TLS *tls.Config // ServerName is set from the dialed address
 
 	// Connect, if not nil, replaces TCP and TLS.
 	Connect func(ctx context.Context, address string) (net.Conn, error)
 
-	User, Password string // to log in at listeners for Kafka's clients
-	Mechanism      string // one of Mechanisms. Default the first
+	User, Password string // SASL credentials for Kafka listeners
+	Mechanism      string // one of Mechanisms; defaults to the first
 }
 
-// ErrTLS says that the peer answers by TLS alone, and ErrHandshake that TLS does not begin.
+// ErrTLS means that the peer requires TLS. ErrHandshake means that the TLS handshake failed.
 var (
-	ErrTLS       = errors.New("it speaks TLS")
-	ErrHandshake = errors.New("no connection by TLS")
+	ErrTLS       = errors.New("the listener requires TLS")
+	ErrHandshake = errors.New("TLS handshake failed")
 )
 
-// handshakeTimeout is how long TLS may take to begin.
+// handshakeTimeout limits the TLS handshake.
 const handshakeTimeout = 5 * time.Second
 
 // Dial connects to an address.
@@ -50,45 +50,45 @@ func (s *Security) Dial(ctx context.Context, network, address string) (net.Conn,
 	defer cancel()
 	secured := tls.Client(socket, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
-		_ = socket.Close() // it is of no use
+		_ = socket.Close() // the handshake error takes precedence
 		return nil, explainTLS(err)
 	}
 	return secured, nil
 }
 
-// explainTLS says what may be wrong with the command line where TLS does not begin.
+// explainTLS adds the likely cause and the relevant flag to a handshake error.
 func explainTLS(err error) error {
 	var unknown *tls.CertificateVerificationError
 	var plain tls.RecordHeaderError
 	switch {
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%w: its certificate is refused (--tls-ca names a file of the authorities that are trusted): %w", ErrHandshake, unknown.Err)
+		return fmt.Errorf("%w: server certificate not trusted (set the CA file with --tls-ca): %w", ErrHandshake, unknown.Err)
 	case errors.As(err, &plain), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return fmt.Errorf("%w: it speaks without TLS, or breaks off (--tls): %w", ErrHandshake, err)
+		return fmt.Errorf("%w: the listener does not use TLS or closed the connection (check --tls): %w", ErrHandshake, err)
 	case isAlert(err):
-		return fmt.Errorf("%w: it refuses this client (--tls-cert names a file of the certificate to show): %w", ErrHandshake, err)
+		return fmt.Errorf("%w: the server rejected this client (set a client certificate with --tls-cert): %w", ErrHandshake, err)
 	}
 	return fmt.Errorf("%w: %w", ErrHandshake, err)
 }
 
-// isAlert says that the other side has ended TLS, and why.
+// isAlert reports whether err is a TLS alert from the peer.
 func isAlert(err error) bool {
 	var alert *net.OpError
 	return errors.As(err, &alert) && alert.Op == "remote error"
 }
 
-// SpeaksTLS says whether who listens at an address answers TLS.
+// SpeaksTLS reports whether the listener at address uses TLS.
 func SpeaksTLS(ctx context.Context, address string) bool {
 	_, err := Certificate(ctx, address)
-	return err == nil || isAlert(err) // as of who asks for a certificate
+	return err == nil || isAlert(err) // an alert: e.g. a client certificate is required
 }
 
-// Certificate is what clients are shown at an address, whoever has signed it.
+// Certificate returns the server certificate at address without verifying it.
 func Certificate(ctx context.Context, address string) (*x509.Certificate, error) {
 	c, err := (&Security{TLS: &tls.Config{InsecureSkipVerify: true}}).Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = c.Close() }() // it was only asked
+	defer func() { _ = c.Close() }() // probe connection
 	return c.(*tls.Conn).ConnectionState().PeerCertificates[0], nil
 }

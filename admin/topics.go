@@ -15,17 +15,17 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// Topic is what a broker says about one topic.
+// Topic describes a topic.
 type Topic struct {
 	Name       string      `json:"name"`
 	ID         string      `json:"id"`
 	Internal   bool        `json:"internal"`
 	Partitions []Partition `json:"partitions"`
-	// Lacks says why offsets of some partitions are not known, although they were asked for.
+	// Lacks is the error that prevented the offsets of some partitions from being listed.
 	Lacks string `json:"lacks,omitempty"`
 }
 
-// Partition is what a broker says about one partition. Start and End are offsets, -1 where they are not known, or were not asked for.
+// Partition describes a partition. The offsets Start and End are -1 if they are unknown or were not requested.
 type Partition struct {
 	Number      int32   `json:"partition"`
 	Leader      int32   `json:"leader"`
@@ -35,26 +35,26 @@ type Partition struct {
 	Start       int64   `json:"start"`
 	End         int64   `json:"end"`
 	Bytes       int64   `json:"bytes,omitempty"` // on the leader
-	// Compaction is how far the partition's leader has compacted it; nil if the topic is not compacted.
+	// Compaction is the compaction progress on the leader, or nil if the topic is not compacted.
 	Compaction *kafka.Compaction `json:"compaction,omitempty"`
 
 	// movingWithMajority is set while the partition is reassigned and a majority of its previous replicas is available.
 	movingWithMajority bool
 }
 
-// TakesWrites says that enough replicas are in sync for what is written to be acknowledged.
+// Writable reports whether enough replicas are in sync to acknowledge writes.
 func (p *Partition) TakesWrites() bool {
 	return len(p.InSync) > len(p.Replicas)/2 || p.movingWithMajority
 }
 
-// NewTopic says what to create.
+// NewTopic specifies a topic to create.
 type NewTopic struct {
 	Name       string
 	Partitions int32 // 0: the broker's default
 	Configs    map[string]string
 }
 
-// CreateTopic creates a topic. If there is one of that name the error wraps kerr.TopicAlreadyExists.
+// CreateTopic creates a topic. If it already exists, the error wraps kerr.TopicAlreadyExists.
 func (c *Client) CreateTopic(ctx context.Context, t NewTopic) error {
 	configs := map[string]*string{}
 	for name, value := range t.Configs {
@@ -64,7 +64,7 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic) error {
 	return refused(err, answer.ErrMessage)
 }
 
-// GrowTopic gives a topic so many partitions in all.
+// GrowTopic increases a topic's partition count to partitions.
 func (c *Client) GrowTopic(ctx context.Context, name string, partitions int32) error {
 	answers, err := c.admin.UpdatePartitions(ctx, int(partitions), name)
 	if err != nil {
@@ -73,8 +73,8 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int32) e
 	return refused(answers[name].Err, answers[name].ErrMessage)
 }
 
-// ChangeTopic changes configs, grows the topic unless partitions is 0, and describes it. Configs come first: they are refused as a whole, while
-// partitions can't be taken back.
+// ChangeTopic changes configs, grows the topic unless partitions is 0, and describes it. Configs are changed first
+// because they may be rejected, and added partitions cannot be removed.
 func (c *Client) ChangeTopic(ctx context.Context, name string, partitions int32, changes []ConfigChange) (Topic, error) {
 	if len(changes) > 0 {
 		if err := c.AlterTopic(ctx, name, changes...); err != nil {
@@ -89,13 +89,13 @@ func (c *Client) ChangeTopic(ctx context.Context, name string, partitions int32,
 	return c.Describe(ctx, name)
 }
 
-// DeleteTopic deletes a topic and what is in it.
+// DeleteTopic deletes a topic and its records.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 	answer, err := c.admin.DeleteTopic(ctx, name)
 	return refused(err, answer.ErrMessage)
 }
 
-// Topics returns all topics by name, without offsets.
+// Topics returns all topics sorted by name, without offsets.
 func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 	known, err := c.admin.Metadata(ctx)
 	if err != nil {
@@ -119,10 +119,10 @@ func topicOf(t *kadm.TopicDetail) Topic {
 	return topic
 }
 
-// errNoTopic is what the metadata say. Unlike the same code from a leader that lags, it is not worth asking again.
+// errNoTopic means that the metadata has no such topic. Unlike the same code from a lagging leader, it is not retried.
 var errNoTopic = refused(kerr.UnknownTopicOrPartition, "")
 
-// topic returns one topic as the cluster knows it. An unknown one is not created.
+// topic returns a topic's metadata. It does not auto-create the topic.
 func (c *Client) topic(ctx context.Context, name string) (kadm.TopicDetail, error) {
 	known, err := c.admin.Metadata(ctx, name)
 	if err != nil {
@@ -138,7 +138,7 @@ func (c *Client) topic(ctx context.Context, name string) (kadm.TopicDetail, erro
 	return known.Topics[name], refused(known.Topics[name].Err, "")
 }
 
-// Describe returns one topic with the offsets of its partitions, as far as their leaders answer.
+// Describe returns a topic with the offsets of all partitions whose leaders respond.
 func (c *Client) Describe(ctx context.Context, name string) (topic Topic, err error) {
 	err = whileLeadersChange(ctx, electionTimeout, func() error {
 		found, err := c.topic(ctx, name)
@@ -158,9 +158,9 @@ func (c *Client) Describe(ctx context.Context, name string) (topic Topic, err er
 	return topic, err
 }
 
-// addOffsets adds the first and the next offset of each partition whose leader answers.
+// addOffsets sets the start and end offset of each partition whose leader responds.
 func (c *Client) addOffsets(ctx context.Context, topic *Topic) error {
-	ctx, cancel := context.WithTimeout(ctx, electionTimeout) // a leader that hangs answers never
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout) // a hung leader never responds
 	defer cancel()
 	starts, errStarts := c.admin.ListStartOffsets(ctx, topic.Name)
 	ends, errEnds := c.admin.ListEndOffsets(ctx, topic.Name)
@@ -176,7 +176,7 @@ func (c *Client) addOffsets(ctx context.Context, topic *Topic) error {
 	return cmp.Or(errStarts, errEnds, starts.Error(), ends.Error())
 }
 
-// addSizes adds how large each partition is on its leader, and how far it is compacted. Where that can't be learned, it is left out.
+// addSizes sets each partition's size and compaction progress on its leader. Failures are ignored.
 func (c *Client) addSizes(ctx context.Context, topic *Topic) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
@@ -200,7 +200,7 @@ func (c *Client) addSizes(ctx context.Context, topic *Topic) {
 	}
 }
 
-// noteSize notes what a node says of a partition, if it leads that.
+// noteSize records a partition's size as reported by node, if node is its leader.
 func (t *Topic) noteSize(node int32, said *kmsg.DescribeLogDirsResponseDirTopicPartition) {
 	for i := range t.Partitions {
 		if p := &t.Partitions[i]; p.Number == said.Partition && p.Leader == node {
@@ -209,14 +209,14 @@ func (t *Topic) noteSize(node int32, said *kmsg.DescribeLogDirsResponseDirTopicP
 	}
 }
 
-// Times that stand for an end of a partition.
+// Special timestamps for the end and the start of a partition.
 const (
 	Latest   int64 = -1
 	Earliest int64 = -2
 )
 
-// OffsetsAt returns, for each partition of a topic, the offset of the first record at or after a time in ms, or an end of the
-// partition; where no record is so new, the partition's end.
+// OffsetsAt returns, for each partition of a topic, the offset of the first record at or after the timestamp at
+// (milliseconds, Earliest or Latest). If there is no such record, it returns the partition's end offset.
 func (c *Client) OffsetsAt(ctx context.Context, topic string, at int64) (map[int32]int64, error) {
 	if _, err := c.topic(ctx, topic); err == errNoTopic {
 		return nil, err
@@ -241,13 +241,14 @@ func (c *Client) OffsetsAt(ctx context.Context, topic string, at int64) (map[int
 	return offsets, err
 }
 
-// AllPartitions stands in for a partition's number.
+// AllPartitions is the partition number that selects all partitions.
 const AllPartitions int32 = -1
 
-// PurgeTopic deletes the records below an offset, or with Latest all that there are now. The topic stays, and so do its offsets.
+// PurgeTopic deletes the records below an offset, or all current records if before is Latest. The topic and its end
+// offsets are kept.
 func (c *Client) PurgeTopic(ctx context.Context, name string, partition int32, before int64) error {
 	if before != Latest && (partition == AllPartitions || before < 0) {
-		return fmt.Errorf("%w: an offset to purge to needs a partition, and can't be negative", ErrUsage)
+		return fmt.Errorf("%w: a purge offset requires a partition and must not be negative", ErrUsage)
 	}
 	return whileLeadersChange(ctx, changeTimeout, func() error {
 		topic, err := c.topic(ctx, name)
@@ -261,14 +262,14 @@ func (c *Client) PurgeTopic(ctx context.Context, name string, partition int32, b
 			}
 		}
 		if len(all) == 0 {
-			return notFound("there is no partition %d", partition)
+			return notFound("partition %d does not exist", partition)
 		}
 		purged, err := c.admin.DeleteRecords(ctx, all)
 		return cmp.Or(err, purged.Error())
 	})
 }
 
-// Write stores a record batch in a partition. It tries once, and its error is the broker's own sentence.
+// Write produces a record batch to a partition. It does not retry, and returns the broker's error message.
 func (c *Client) Write(ctx context.Context, topic string, partition int32, batch []byte, timeout time.Duration) error {
 	known, err := c.topic(ctx, topic)
 	if err != nil {
@@ -292,5 +293,5 @@ func (c *Client) Write(ctx context.Context, topic string, partition int32, batch
 			return refusedCode(p.ErrorCode, p.ErrorMessage)
 		}
 	}
-	return fmt.Errorf("%w: it says nothing of what was written", ErrProtocol)
+	return fmt.Errorf("%w: produce response contains no partition", ErrProtocol)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Transaction is a transactional id of Kafka's with its latest transaction.
+// Transaction describes a Kafka transactional id and its latest transaction.
 type Transaction struct {
 	ID          string                 `json:"transactionalId"`
 	State       string                 `json:"state"`
@@ -21,22 +21,22 @@ type Transaction struct {
 	Epoch       int16                  `json:"producerEpoch"`
 	Coordinator int32                  `json:"coordinator"`
 	TimeoutMS   int32                  `json:"timeoutMs"`
-	Started     int64                  `json:"started,omitempty"` // ms; 0: it has not begun
+	Started     int64                  `json:"started,omitempty"` // milliseconds; 0 if not started
 	Partitions  []TransactionPartition `json:"partitions"`
 }
 
-// TransactionPartition is a partition that a transaction has. Groups whose offsets it commits are partitions of __consumer_offsets.
+// TransactionPartition is a partition in a transaction. Offset commits appear as partitions of __consumer_offsets.
 type TransactionPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 }
 
-// UnderWay says that the transaction has begun and is not over everywhere.
+// InProgress reports whether the transaction has started and is not yet complete.
 func (t *Transaction) UnderWay() bool {
 	return t.State == "Ongoing" || t.State == "PrepareCommit" || t.State == "PrepareAbort"
 }
 
-// Transactions describes transactional ids, all that there are if none are named, by their names.
+// Transactions describes the given transactional ids, or all if none is given, sorted by id.
 func (c *Client) Transactions(ctx context.Context, ids ...string) ([]Transaction, error) {
 	if len(ids) == 0 {
 		listed, err := c.admin.ListTransactions(ctx, nil, nil)
@@ -66,7 +66,7 @@ func (c *Client) Transactions(ctx context.Context, ids ...string) ([]Transaction
 	return all, nil
 }
 
-// OpenTransactions lists those that are under way.
+// OpenTransactions lists the transactions in progress.
 func (c *Client) OpenTransactions(ctx context.Context) (all []Transaction, err error) {
 	err = whileLeadersChange(ctx, electionTimeout, func() error {
 		all, err = c.Transactions(ctx)
@@ -89,9 +89,10 @@ func transactionOf(d *kadm.DescribedTransaction) Transaction {
 	return t
 }
 
-// AbortTransaction aborts what a transactional id has under way and fences its producer, as a new producer with this id would.
+// AbortTransaction aborts the open transaction of a transactional id and fences its producer, as a new producer with
+// the same id would.
 func (c *Client) AbortTransaction(ctx context.Context, id string) error {
-	if _, err := c.Transactions(ctx, id); err != nil { // it would come into being
+	if _, err := c.Transactions(ctx, id); err != nil { // InitProducerID would create an unknown id
 		return err
 	}
 	for {

@@ -11,22 +11,22 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// User is somebody who can log in.
+// User is a user with SCRAM credentials.
 type User struct {
 	Name        string       `json:"user"`
 	Credentials []Credential `json:"credentials"`
 }
 
-// Credential is what a cluster tells of a password that it knows.
+// Credential describes a stored SCRAM credential.
 type Credential struct {
 	Mechanism  string `json:"mechanism"`
 	Iterations int32  `json:"iterations"`
 }
 
-// mechanisms are all that a password is kept for, so that any client can use it.
+// mechanisms lists the SCRAM mechanisms for which a password is stored, so that any client can authenticate.
 var mechanisms = []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512}
 
-// Users lists who can log in, by name.
+// Users lists all users, sorted by name.
 func (c *Client) Users(ctx context.Context) ([]User, error) {
 	described, err := c.admin.DescribeUserSCRAMs(ctx)
 	if err != nil {
@@ -46,7 +46,7 @@ func (c *Client) Users(ctx context.Context) ([]User, error) {
 	return all, nil
 }
 
-// SetPassword gives a user a password, and makes the user if there is none. Brokers take one change of a user in each request.
+// SetPassword sets a user's password, creating the user if needed. Brokers accept one change per user in a request.
 func (c *Client) SetPassword(ctx context.Context, user, password string, iterations int32) error {
 	for _, m := range mechanisms {
 		altered, err := c.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: iterations, Password: password}})
@@ -60,10 +60,10 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, iterati
 	return nil
 }
 
-// ErrNoUser says that there is no such user.
-var ErrNoUser = errors.New("there is no such user")
+// ErrNoUser means that the user does not exist.
+var ErrNoUser = errors.New("user not found")
 
-// RemoveUser takes all credentials of a user away.
+// RemoveUser deletes all credentials of a user.
 func (c *Client) RemoveUser(ctx context.Context, user string) error {
 	removed := false
 	for _, m := range mechanisms {
@@ -84,13 +84,13 @@ func (c *Client) RemoveUser(ctx context.Context, user string) error {
 	return nil
 }
 
-// KeepPassword gives a user a password that signatures can be checked by.
+// StoreSigningPassword stores a user's password so that RocketMQ request signatures can be verified.
 func KeepPassword(ctx context.Context, rocket RocketDialer, name, password string) error {
 	c, err := rocket(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // it has its answers
+	defer func() { _ = c.Close() }() // all responses have been read
 	there, err := c.Ask(ctx, remoting.NewRequest(remoting.AuthGetUser).Field("username", name))
 	if err != nil {
 		return err

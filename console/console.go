@@ -23,12 +23,14 @@ import (
 //go:embed dist
 var dist embed.FS
 
-// contentSecurityPolicy allows the console's own files and requests to its own node, and nothing else. With Trusted Types and no policy for
-// them, the browser refuses every call that would parse a string as HTML, so stored data stays text even if a page has a bug.
+// contentSecurityPolicy allows only the console's own files and requests to its own node. With Trusted Types required
+// and no policy defined, the browser rejects every call that would parse a string as HTML, so stored data stays text
+// even if a page has a bug.
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// Handler serves the page at / and its files below /assets/. Every other path is not found: the console keeps its routes in the URL's fragment.
+// Handler serves the page at / and its files under /assets/. Other paths return 404: the console keeps its routes in
+// the URL fragment.
 func Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /{$}", serve("index.html", "text/html; charset=utf-8"))
@@ -38,7 +40,7 @@ func Handler() http.Handler {
 	return mux
 }
 
-// serve compresses a file when it is first asked for, so that a node's start does not pay for it.
+// serve compresses a file on its first request, so that node startup does not pay for it.
 func serve(name, contentType string) http.HandlerFunc {
 	loadOnce := sync.OnceValues(func() (file, error) { return load(name) })
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -66,7 +68,7 @@ func serve(name, contentType string) http.HandlerFunc {
 
 type file struct {
 	plain, gzipped []byte
-	etag           string // weak, since it stands for both encodings
+	etag           string // weak, because both encodings share it
 }
 
 func load(name string) (file, error) {

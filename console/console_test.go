@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// maxDownloadBytes bounds what a browser downloads for the whole console.
+// maxDownloadBytes limits the total download size of the console.
 const maxDownloadBytes = 300 << 10
 
 func request(method, path string, header http.Header) *httptest.ResponseRecorder {

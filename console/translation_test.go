@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	translated  = regexp.MustCompile(`\bt\(\s*'([^']+)'`) // the linter allows only such literals in t(), and no words outside it
+	translated  = regexp.MustCompile(`\bt\(\s*'([^']+)'`) // the linter requires string literals in t() and forbids text outside it
 	placeholder = regexp.MustCompile(`\{\w+\}`)
 	han         = regexp.MustCompile(`\p{Han}`)
 )
