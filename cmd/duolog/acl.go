@@ -15,14 +15,14 @@ import (
 func newACL() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acl",
-		Short: "Add, list, remove and explain rules about who may do what",
-		Long: `Add, list, remove and explain rules about who may do what. They hold for clients of both protocols.
+		Short: "Add, list, remove and explain ACLs",
+		Long: `Add, list, remove and explain ACLs. They apply to clients of both protocols.
 
-USER is a name, or * for everybody. ACTION is read, write, create, delete, alter, describe, describeconfigs, alterconfigs,
-idempotentwrite, clusteraction or all; several are separated by commas. RESOURCE is topic:NAME, group:NAME, transactionalid:NAME
-or cluster. A * at the end of a name stands for any ending.
+USER is a user name, or * for all users. ACTION is read, write, create, delete, alter, describe, describeconfigs,
+alterconfigs, idempotentwrite, clusteraction or all; separate several with commas. RESOURCE is topic:NAME, group:NAME,
+transactionalid:NAME or cluster. A name that ends in * is a prefix.
 
-Rules count once nodes have authorizer.class.name set.`,
+ACLs are enforced only if authorizer.class.name is set on the nodes.`,
 		Example: `  duolog acl add billing read topic:orders
   duolog acl add billing read 'group:billing*'
   duolog acl explain billing write topic:orders`,
@@ -37,7 +37,7 @@ func (d *dial) addACL() *cobra.Command {
 	var host string
 	cmd := &cobra.Command{
 		Use:   "add USER ACTION RESOURCE",
-		Short: "Let a user do something, or forbid it",
+		Short: "Allow or deny an action to a user",
 		Example: `  duolog acl add orders-service write topic:orders
   duolog acl add '*' read 'topic:public.*'
   duolog acl add mallory all 'topic:*' --deny`,
@@ -52,8 +52,8 @@ func (d *dial) addACL() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&deny, "deny", false, "forbid it, whatever other rules allow")
-	cmd.Flags().StringVar(&host, "host", image.Wildcard, "only for clients at this address, or in this range: 10.0.0.0/24")
+	cmd.Flags().BoolVar(&deny, "deny", false, "deny the action; a deny rule overrides allow rules")
+	cmd.Flags().StringVar(&host, "host", image.Wildcard, "apply only to clients at this address or in this range, such as 10.0.0.0/24")
 	return cmd
 }
 
@@ -75,7 +75,7 @@ func (d *dial) listACLs() *cobra.Command {
 	var user, about string
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List rules",
+		Short:   "List ACLs",
 		Example: "  duolog acl list --user billing\n  duolog acl list --about topic:orders",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -88,8 +88,8 @@ func (d *dial) listACLs() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&user, "user", "", "only rules about this user; those for everybody are of user *")
-	cmd.Flags().StringVar(&about, "about", "", "only rules that hold for this resource")
+	cmd.Flags().StringVar(&user, "user", "", "list only the ACLs of this user; wildcard ACLs belong to user *")
+	cmd.Flags().StringVar(&about, "about", "", "list only the ACLs that apply to this resource")
 	return cmd
 }
 
@@ -97,12 +97,12 @@ func (d *dial) removeACL() *cobra.Command {
 	var host, permission string
 	cmd := &cobra.Command{
 		Use:     "remove USER [ACTION [RESOURCE]]",
-		Short:   "Remove rules about a user, and print them",
+		Short:   "Remove a user's ACLs and print them",
 		Example: "  duolog acl remove billing write topic:orders\n  duolog acl remove mallory",
 		Args:    cobra.RangeArgs(1, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if slices.Contains(args, "") {
-				return fmt.Errorf("%w: an argument is empty", errUsage)
+				return fmt.Errorf("%w: empty argument", errUsage)
 			}
 			args = append(args, "", "")
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
@@ -114,8 +114,8 @@ func (d *dial) removeACL() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&host, "host", "", "only rules for this address")
-	cmd.Flags().StringVar(&permission, "permission", "", "only rules that allow, or only those that deny")
+	cmd.Flags().StringVar(&host, "host", "", "remove only the ACLs for this address")
+	cmd.Flags().StringVar(&permission, "permission", "", "remove only allow or only deny ACLs")
 	return cmd
 }
 
@@ -123,7 +123,7 @@ func (d *dial) explainACL() *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:     "explain USER ACTION RESOURCE",
-		Short:   "Say whether a user may do something, and which rule decides",
+		Short:   "Show whether a user is authorized for an action, and by which ACL",
 		Example: "  duolog acl explain billing write topic:orders",
 		Args:    cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -140,6 +140,6 @@ func (d *dial) explainACL() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "address of the client; without it rules for one address don't count")
+	cmd.Flags().StringVar(&from, "from", "", "client address; if omitted, host-specific ACLs are ignored")
 	return cmd
 }

@@ -61,7 +61,7 @@ func TestRulesWithoutPermissions(t *testing.T) {
 	}
 }
 
-// TestNobodyMayDoAnything: without rules and super users, each listener refuses.
+// TestDenyByDefault checks that every listener denies requests when there are no ACLs and no super users.
 func TestNobodyMayDoAnything(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, permissionsOn)
 	v := verbs{t, n.addresses["PLAINTEXT"]}

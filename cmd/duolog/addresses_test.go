@@ -14,8 +14,8 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestAClientIsToldTheAddressOfItsListener, in both protocols: what a client in a container network is told works there,
-// and what one outside is told works outside.
+// TestAdvertisedAddressPerListener checks, for both protocols, that a client receives the advertised address of the
+// listener it connected to, such as inside or outside a container network.
 func TestAClientIsToldTheAddressOfItsListener(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(),
 		"--listeners", freePorts+",OUTSIDE://127.0.0.1:0,ROCKETMQ_OUTSIDE://127.0.0.1:0,NAMESRV_OUTSIDE://127.0.0.1:0",
@@ -51,7 +51,7 @@ func kafkaAddress(t *testing.T, seed string) string {
 	return net.JoinHostPort(brokers[0].Host, strconv.Itoa(int(brokers[0].Port)))
 }
 
-// rocketRoute asks for a topic's route and returns the answer's body.
+// rocketRoute requests a topic's route and returns the response body.
 func rocketRoute(t *testing.T, address, topic string) string {
 	t.Helper()
 	answer := askRocketMQ(t, address, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic))
@@ -61,7 +61,7 @@ func rocketRoute(t *testing.T, address, topic string) string {
 	return string(answer.Body)
 }
 
-// askRocketMQ sends one request of RocketMQ's and returns the answer.
+// callRocketMQ sends one RocketMQ request and returns the response.
 func askRocketMQ(t *testing.T, address string, request *remoting.Command) *remoting.Command {
 	t.Helper()
 	c, err := net.Dial("tcp", address)

@@ -18,8 +18,9 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// A directory of backups has one directory for each, named by its time. Each is complete: a file that did not change is
-// a hard link, and any backup can be deleted. An unfinished one ends in partialSuffix; the next one reuses its files.
+// A backup directory has one subdirectory per backup, named by its timestamp. Each backup is complete: unchanged files
+// are hard links, so any backup can be deleted. An unfinished backup's name ends in partialSuffix, and the next backup
+// reuses its files.
 
 const (
 	backupLayout   = "20060102T150405.000Z"
@@ -29,12 +30,12 @@ const (
 	maxBackupFacts = 1 << 30
 )
 
-// backupFacts are what BackupFile holds: JSON.
+// backupManifest is the JSON content of kraft.BackupFile.
 type backupFacts struct {
 	Format  int         `json:"format"`
 	Cluster string      `json:"cluster"`
-	Version string      `json:"version"` // of the node that gave it
-	Time    time.Time   `json:"time"`    // everything that was acknowledged before is in it
+	Version string      `json:"version"` // version of the source node
+	Time    time.Time   `json:"time"`    // all writes acknowledged before this time are included
 	Logs    []backupLog `json:"logs"`
 }
 
@@ -52,24 +53,24 @@ type backupFile struct {
 	CRC   uint32 `json:"crc32c"`
 }
 
-// backup makes one.
+// backup holds the state of one run of duolog backup.
 type backup struct {
 	delayVerbs
 	fs       vfs.Disk
-	dir      string        // of all backups
+	dir      string        // parent directory of all backups
 	patience time.Duration // how long to keep trying after every node has failed
 	progress backupProgress
 
 	nodes     []string         // addresses, in the order in which they are tried
 	nodeIDs   map[string]int32 // by address, where known
 	earlier   []*earlier
-	mending   bool                   // every node has been tried once; see mend
+	mending   bool                   // every node has been tried once; see repair
 	finished  map[string]finishedLog // by backupLog.Log
 	failures  map[string]*backupFailure
 	fallbacks []*backupFailure
 }
 
-// earlier is a backup, or an attempt at this one, whose files can be reused.
+// priorBackup is a previous backup, or an attempt at this one, whose files can be reused.
 type earlier struct {
 	dir   string
 	facts backupFacts
@@ -78,15 +79,15 @@ type earlier struct {
 // finishedLog is a log that is copied and verified.
 type finishedLog struct {
 	backupLog
-	dir string // of the attempt that has it
+	dir string // directory of the attempt that holds the log
 }
 
-// madeBackup is what the verb says.
+// backupResult is the output of duolog backup.
 type madeBackup struct {
 	Directory string `json:"directory"`
 	Cluster   string `json:"cluster"`
 	Bytes     int64  `json:"bytes"`
-	Copied    int64  `json:"copied"` // from the nodes; the rest was there from an earlier one
+	Copied    int64  `json:"copied"` // bytes read from nodes; the rest was reused
 	Shards    int    `json:"shards"`
 	// Fallbacks are the failures that the backup has worked around.
 	Fallbacks []*backupFailure `json:"fallbacks,omitempty"`
@@ -96,15 +97,15 @@ func newBackup() *cobra.Command {
 	b := &backup{finished: map[string]finishedLog{}, failures: map[string]*backupFailure{}}
 	cmd := &cobra.Command{
 		Use:   "backup DIRECTORY",
-		Short: "Copy a running cluster's records, groups and settings into a directory",
-		Long: `Copy a running cluster's records, groups and settings into a directory. Clients go on meanwhile.
+		Short: "Back up a running cluster's records, groups and settings to a directory",
+		Long: `Back up a running cluster's records, groups and settings to a directory. Clients are not interrupted.
 
-Each backup is a directory of its own in DIRECTORY, named by its time, and has everything that was acknowledged before
-it began. Exit status 0 means that it restores: every checksum of every file is verified. If a replica is corrupt or
+Each backup is a timestamped subdirectory of DIRECTORY and contains every write acknowledged before it started. Exit
+status 0 means that the backup is restorable: every checksum of every file was verified. If a replica is corrupt or
 its node fails, the log is copied from another replica.
 
 Files that have not changed since the last backup from the same node are verified and hard-linked, so old backups can
-be deleted in any order. An interrupted backup is resumed. duolog restore makes a data directory from a backup.`,
+be deleted in any order. An interrupted backup is resumed. duolog restore creates a data directory from a backup.`,
 		Example: `  duolog backup /backups/orders
   duolog backup /backups/orders --bootstrap broker.example:10911 --rate-limit 50MiB -o json`,
 		Args: exactly("the directory for backups"),
@@ -129,7 +130,7 @@ be deleted in any order. An interrupted backup is resumed. duolog restore makes 
 	return cmd
 }
 
-// size writes a number of bytes for people.
+// size formats a byte count in human-readable units.
 func size(n int64) string {
 	for _, unit := range []struct {
 		name  string
@@ -148,7 +149,7 @@ func (b *backup) make(ctx context.Context) (*madeBackup, error) {
 	}
 	lock, err := b.fs.Lock(path.Join(b.dir, "lock"), "a backup (duolog backup)")
 	if err != nil {
-		return nil, fmt.Errorf("the directory for backups: %w", err)
+		return nil, fmt.Errorf("locking backup directory: %w", err)
 	}
 	defer func() { _ = lock.Close() }()
 	if err := b.findEarlier(); err != nil {
@@ -162,7 +163,7 @@ func (b *backup) make(ctx context.Context) (*madeBackup, error) {
 	return b.publish(taken, path.Join(b.dir, began.Format(backupLayout)))
 }
 
-// findEarlier reads what earlier backups consist of, the newest first.
+// findEarlier reads the manifests of previous backups, newest first.
 func (b *backup) findEarlier() error {
 	names, err := b.fs.List(b.dir)
 	if err != nil {
@@ -191,10 +192,10 @@ func readBackupFacts(fs vfs.FS, dir string) (f backupFacts, err error) {
 		return f, err
 	}
 	if err := json.Unmarshal(data, &f); err != nil {
-		return f, fmt.Errorf("%s can't be understood: %w", name, err)
+		return f, fmt.Errorf("cannot parse %s: %w", name, err)
 	}
 	if f.Format != backupFormat {
-		return f, fmt.Errorf("%s has format %d, this version knows %d", name, f.Format, backupFormat)
+		return f, fmt.Errorf("%s has format %d; this version supports format %d", name, f.Format, backupFormat)
 	}
 	return f, nil
 }
@@ -218,8 +219,8 @@ func (b *backup) freeTime() time.Time {
 	return at
 }
 
-// take copies the logs of an offer that are not finished yet, into a new partial directory. It returns nil if a log is
-// still missing; b.failures says why. An error is one that no other node can help with.
+// take copies the unfinished logs of an offer into a new partial directory. It returns nil if a log is still missing;
+// b.failures holds the reason. A returned error cannot be fixed by trying another node.
 //
 // The metadata must be newer than every shard (see broker/backup.go), so it is only taken from the offer that completes
 // the shards.
@@ -230,7 +231,7 @@ func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*ea
 	}
 	for _, e := range b.earlier {
 		if e.facts.Cluster != "" && e.facts.Cluster != o.Cluster {
-			return nil, fmt.Errorf("%s has backups of cluster %s, and this is %s: give each a directory of its own",
+			return nil, fmt.Errorf("%s contains backups of cluster %s, not %s; use a separate directory for each cluster",
 				b.dir, e.facts.Cluster, o.Cluster)
 		}
 	}
@@ -309,7 +310,7 @@ func (b *backup) publish(last *earlier, final string) (*madeBackup, error) {
 		}
 	}
 	if _, _, err := planRestore(b.fs, last.dir, &last.facts, restoreTarget{}); err != nil {
-		return nil, fmt.Errorf("the backup would not restore: %w", err)
+		return nil, fmt.Errorf("backup is not restorable: %w", err)
 	}
 	if err := errors.Join(b.writeFacts(last.dir, &last.facts), b.fs.SyncDir(last.dir)); err != nil {
 		return nil, err

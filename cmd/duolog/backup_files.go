@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// logCopier copies one log of an offer. A file counts only after its contents are verified, wherever they came from.
-// Errors of the replica are *backupFailure; others are of the backup's own disk.
+// logCopier copies one log of an offer. Every file is verified, whatever its source. Replica errors are *backupFailure;
+// other errors come from the backup's own disk.
 type logCopier struct {
 	*backup
 	offer   *backupOffer
@@ -45,7 +45,8 @@ func (b *backup) takeLog(ctx context.Context, o *backupOffer, i int, dir string,
 		if !c.reused {
 			return c.failure("", err)
 		}
-		// An intact file of an earlier backup can be of another history, if the cluster was restored since.
+		// An intact file from an earlier backup can belong to a different log history if the cluster was restored
+		// since.
 		if err := b.fs.RemoveAll(c.into); err != nil {
 			return err
 		}
@@ -72,7 +73,7 @@ func (c *logCopier) takeFiles(ctx context.Context, log *backupLog) (err error) {
 	return ctx.Err()
 }
 
-// takeFile makes one verified, durable file: from an earlier backup as far as possible, otherwise from the node.
+// takeFile creates one verified, durable file, reusing an earlier backup where possible and downloading the rest.
 func (c *logCopier) takeFile(ctx context.Context, f *backupFile, text []byte) error {
 	name := path.Join(c.into, f.Name)
 	if text != nil {
@@ -107,7 +108,7 @@ func (c *logCopier) takeFile(ctx context.Context, f *backupFile, text []byte) er
 		err := c.mend(ctx, f)
 		if err == nil {
 			c.failed(failure)
-			c.progress.warn("%s: %s is completed with entries from another replica", c.offered.Log, f.Name)
+			c.progress.warn("%s: repaired %s with entries from another replica", c.offered.Log, f.Name)
 		}
 		if err == nil || errors.Is(err, vfs.ErrNoSpace) {
 			return err
@@ -122,7 +123,7 @@ type earlierFile struct {
 	backup string
 }
 
-// find looks in earlier backups for the file, or for the longest beginning of it.
+// find searches earlier backups for the file or for its longest prefix.
 func (c *logCopier) find(f *backupFile) (name string, found earlierFile) {
 	for _, e := range c.earlier {
 		for _, l := range e.facts.Logs {
@@ -142,8 +143,8 @@ func (c *logCopier) find(f *backupFile) (name string, found earlierFile) {
 	return name, found
 }
 
-// reuseFile links or extends a file of an earlier backup. The checksum that was recorded there is not enough: earlier
-// releases computed it over unverified bytes, and a partial backup has none.
+// reuseFile links or extends a file of an earlier backup. The recorded checksum is not sufficient: builds before 0.1.0
+// computed it over unverified bytes, and a partial backup has none.
 func (c *logCopier) reuseFile(ctx context.Context, f *backupFile, old string, had earlierFile) (err error) {
 	name := path.Join(c.into, f.Name)
 	if had.Bytes == f.Bytes && c.fs.Link(old, name) == nil {
@@ -160,7 +161,7 @@ func (c *logCopier) reuseFile(ctx context.Context, f *backupFile, old string, ha
 		err = c.checker.File(f.Name)
 	}
 	if err == nil && had.Bytes == f.Bytes && had.CRC != 0 && had.CRC != f.CRC {
-		err = fmt.Errorf("its checksum is %08x and was %08x", f.CRC, had.CRC)
+		err = fmt.Errorf("checksum is %08x, expected %08x", f.CRC, had.CRC)
 	}
 	if err != nil {
 		_ = c.fs.Remove(name) // it may not exist; a download replaces it by a rename
@@ -227,18 +228,18 @@ func (c *logCopier) failure(file string, err error) *backupFailure {
 	return c.offer.failure(c.offered, file, c.relative(err))
 }
 
-// relative removes the partial directory from the paths in an error: the damage is not there but at the source.
+// relative strips the partial directory from the paths in an error, because the corruption is at the source.
 func (c *logCopier) relative(err error) string {
 	return strings.ReplaceAll(err.Error(), c.into+"/", "")
 }
 
-// cleanName says that a name stays below where it is put.
+// cleanName reports whether name is a clean relative path that stays inside its parent directory.
 func cleanName(name string) bool {
 	return name != "" && path.Clean(name) == name && !path.IsAbs(name) && name != ".." &&
 		!strings.HasPrefix(name, "../")
 }
 
-// syncTree makes the names in a directory durable, and those below it.
+// syncTree syncs a directory and its subdirectories.
 func syncTree(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -252,13 +253,13 @@ func syncTree(fs vfs.FS, dir string) error {
 	return fs.SyncDir(dir)
 }
 
-// readParts gives a file's bytes to put, in order.
+// readParts passes a file's contents to put, chunk by chunk.
 func readParts(fs vfs.FS, name string, put func([]byte) error) error {
 	file, err := fs.Open(name)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Close() }() // it was only read
+	defer func() { _ = file.Close() }() // read-only
 	buf := make([]byte, backupChunk)
 	for at := int64(0); ; {
 		n, err := file.ReadAt(buf, at)

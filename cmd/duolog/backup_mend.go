@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// mend completes a corrupt segment with entries from the other replicas. It is the last resort, for a log whose
-// replicas are all corrupt in different places and do not repair themselves, as those of earlier releases don't.
+// repair rebuilds a corrupt segment with entries from the other replicas. It is the last resort, for a log whose
+// replicas are all corrupt at different positions and do not repair themselves, as in builds before 0.1.0.
 func (c *logCopier) mend(ctx context.Context, f *backupFile) error {
 	var donors []*raftlog.Donor
 	for _, address := range c.nodes {
@@ -21,7 +21,7 @@ func (c *logCopier) mend(ctx context.Context, f *backupFile) error {
 		}
 		o, err := c.requestOffer(ctx, address)
 		if err != nil {
-			continue // its own turn reports that
+			continue // reported when that node is tried as the source
 		}
 		defer o.close(ctx)
 		i := slices.IndexFunc(o.Logs, func(l broker.BackupLog) bool { return l.Log == c.offered.Log })

@@ -20,15 +20,15 @@ import (
 )
 
 // A node serves its own replica of a log if it has one. To reach another replica, a backup therefore connects to
-// another node. That needs no request that earlier releases lack, and it works when the first node is gone.
+// another node. This also works with builds before 0.1.0, and when the first node is down.
 
 const (
-	keepEvery    = time.Minute     // a node ends a copy that has not been read for ten minutes
+	keepEvery    = time.Minute     // a node expires a copy that has not been read for ten minutes
 	offerTimeout = 2 * time.Minute // the node writes a checkpoint of every log
 	retryPause   = 2 * time.Second
 )
 
-// backupFailure says why a node could not serve a log.
+// backupFailure describes why a node could not serve a log.
 type backupFailure struct {
 	Node    string `json:"node"`
 	Log     string `json:"log,omitempty"`
@@ -66,7 +66,7 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 		return nil, err
 	}
 	b.findNodes(ctx, first)
-	_ = first.Close() // it only read
+	_ = first.Close() // read-only
 	var deadline time.Time
 	for ; ; b.mending = true {
 		finished, offers := len(b.finished), 0
@@ -88,7 +88,7 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 			}
 		}
 		if deadline.IsZero() && offers == 0 {
-			return nil, b.giveUp("no node offers a backup")
+			return nil, b.giveUp("no node can serve a backup")
 		}
 		if deadline.IsZero() || len(b.finished) > finished {
 			deadline = time.Now().Add(b.patience)
@@ -97,7 +97,7 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 			return nil, b.giveUp("the only replica is corrupt; see duolog log repair --help")
 		}
 		if b.mending && len(b.finished) == finished && !time.Now().Before(deadline) {
-			return nil, b.giveUp("no replica gave an intact copy")
+			return nil, b.giveUp("no replica provided an intact copy")
 		}
 		if err := pause(ctx, min(retryPause, b.patience)); err != nil {
 			return nil, err
@@ -105,7 +105,7 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 	}
 }
 
-// pending lists the failures that still stand in the way.
+// pending lists the failures of logs that are not finished yet.
 func (b *backup) pending() (failures []*backupFailure) {
 	for _, key := range slices.Sorted(maps.Keys(b.failures)) {
 		if _, ok := b.finished[b.failures[key].Log]; !ok {
@@ -135,8 +135,8 @@ func (b *backup) connectNode(ctx context.Context, address string) (*rocketclient
 	return d.connectRocketMQ(ctx)
 }
 
-// findNodes lists the addresses to try, the bootstrap node's first. It runs before the backup, while that node is
-// still there. Without a list from the cluster, the addresses of --bootstrap remain.
+// findNodes lists the addresses to try, the bootstrap node's first. It runs before the backup, while that node is still
+// reachable. If the cluster returns no list, only the --bootstrap addresses are used.
 func (b *backup) findNodes(ctx context.Context, first *rocketclient.Client) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -194,7 +194,8 @@ type backupOffer struct {
 	broken bool         // a request got no response
 }
 
-// requestOffer connects to a node and has it make copies. They stay pinned until they are ended or the offer is closed.
+// requestOffer connects to a node and requests copies of its logs. They stay pinned until they are ended or the offer
+// is closed.
 func (b *backup) requestOffer(ctx context.Context, address string) (*backupOffer, error) {
 	client, err := b.connectNode(ctx, address)
 	if err != nil {
@@ -206,8 +207,8 @@ func (b *backup) requestOffer(ctx context.Context, address string) (*backupOffer
 		err = o.decode(body)
 	}
 	if err != nil {
-		_ = client.Close() // the first error counts
-		return nil, fmt.Errorf("the node gives no backup: %w", err)
+		_ = client.Close() // the first error takes precedence
+		return nil, fmt.Errorf("backup request failed: %w", err)
 	}
 	ctx, o.stop = context.WithCancel(ctx)
 	o.keeping.Go(func() { o.keep(ctx) })
@@ -265,12 +266,12 @@ func (o *backupOffer) read(ctx context.Context, l *broker.BackupLog, file string
 		copyRequest(l).Field("file", file).IntField("offset", at).IntField("bytes", bytes))
 }
 
-// suspect has the replica verify a file on its own disk, and repair it if it is corrupt.
+// suspect asks the replica to verify a file on its own disk and to repair it if it is corrupt.
 func (o *backupOffer) suspect(ctx context.Context, l *broker.BackupLog, file string) {
-	_, _ = o.request(ctx, askTimeout, copyRequest(l).Field("file", file)) // earlier releases reject it
+	_, _ = o.request(ctx, askTimeout, copyRequest(l).Field("file", file)) // builds before 0.1.0 reject it
 }
 
-// keep reads a byte of each open copy now and then, so that none expires while other files are copied or verified.
+// keepAlive periodically reads one byte of each open copy, so that none expires while other files are processed.
 func (o *backupOffer) keep(ctx context.Context) {
 	for pause(ctx, keepEvery) == nil {
 		for i := range o.Logs {
@@ -304,7 +305,7 @@ func (o *backupOffer) close(ctx context.Context) {
 	_ = o.client.Close() // every response has arrived
 }
 
-// nodeOf names the node that has the replica behind a copy. Earlier releases do not tell if they forward the request.
+// nodeOf names the node whose replica backs a copy. Builds before 0.1.0 do not report it when they forward the request.
 func (o *backupOffer) nodeOf(l *broker.BackupLog) string {
 	if l.Node != nil {
 		return fmt.Sprintf("node %d", *l.Node)

@@ -34,18 +34,18 @@ func (r *byteRate) Set(value string) error {
 	return nil
 }
 
-// backupProgress paces a backup and reports on it.
+// backupProgress rate-limits a backup and reports its progress.
 type backupProgress struct {
 	out   writer
 	every time.Duration
 	limit byteRate
 
-	what        string // is being copied
+	what        string // description of the current log
 	done, total int64
 	copied      int64 // bytes read from nodes, in all attempts
 
-	next       time.Time // when the bytes requested so far have had their time
-	due        time.Time // of the next line
+	next       time.Time // when the bytes requested so far are paid off
+	due        time.Time // time of the next progress line
 	told       time.Time
 	toldCopied int64
 }
@@ -77,7 +77,7 @@ func (p *backupProgress) warn(format string, args ...any) {
 	fmt.Fprintln(p.out, "warning: "+text.Escape(fmt.Sprintf(format, args...)))
 }
 
-// chunk is the size of a read: at most a quarter of a second's worth, so that a low limit is not met in bursts.
+// chunk returns the read size: at most a quarter of the per-second limit, so that a low limit does not cause bursts.
 func (p *backupProgress) chunk() int64 {
 	if p.limit == 0 {
 		return backupChunk
@@ -85,7 +85,7 @@ func (p *backupProgress) chunk() int64 {
 	return min(backupChunk, max(int64(p.limit)/4, 1))
 }
 
-// throttle waits until the limit allows a read of so many bytes. Time without reads earns no credit.
+// throttle waits until the rate limit allows reading bytes. Idle time earns no credit.
 func (p *backupProgress) throttle(ctx context.Context, bytes int64) error {
 	if p.limit == 0 {
 		return context.Cause(ctx)
@@ -97,7 +97,7 @@ func (p *backupProgress) throttle(ctx context.Context, bytes int64) error {
 	return pause(ctx, time.Until(p.next))
 }
 
-// pause waits for d, or until ctx ends.
+// pause waits for d or until ctx is done.
 func pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

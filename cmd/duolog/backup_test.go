@@ -67,7 +67,7 @@ func backUp(t *testing.T, dir, bootstrap string, flags ...string) (made madeBack
 	return made, stderr
 }
 
-// fakeReplica serves the files of a backup as a node does that cannot repair itself.
+// fakeReplica serves the files of a backup, like a node that cannot repair itself.
 type fakeReplica struct {
 	address string
 	offer   broker.Backup
@@ -76,7 +76,7 @@ type fakeReplica struct {
 	files     map[string][]byte
 	failAfter int // reads after which it closes every connection; negative: never
 	suspected []string
-	open      int // copies
+	open      int // number of open copies
 }
 
 func newFakeReplica(t *testing.T, backupDir string, id int32) *fakeReplica {
@@ -246,7 +246,7 @@ func TestBackupVerifies(t *testing.T) {
 		}
 	})
 
-	// An earlier release recorded the checksum of corrupt bytes, so the recorded one matches in these cases.
+	// Builds before 0.1.0 recorded the checksum of corrupt bytes, so the recorded checksum matches in these cases.
 	for name, c := range map[string]struct{ pattern, suffix string }{
 		"corrupt earlier segment": {firstSegment, ""}, "corrupt earlier run": {"shards/0/1/ckpt/*.run", ""},
 		"corrupt partial segment": {firstSegment, partialSuffix},
@@ -319,7 +319,7 @@ func TestBackupRateLimit(t *testing.T) {
 			}
 			return time.Since(began)
 		}
-		for range 2 { // the pause earns no burst
+		for range 2 { // idle time must not allow a burst
 			if took := read(10 << 20); took != 10*time.Second-time.Second/4 {
 				t.Errorf("10 MiB took %v", took)
 			}

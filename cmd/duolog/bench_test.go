@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestBench: every load, by either protocol, counts what it did; what one protocol writes the other reads.
+// TestBench checks the counts of every workload over both protocols, and that each protocol reads the other's records.
 func TestBench(t *testing.T) {
 	b := duolog.Start(t)
 	bench := func(verb ...string) (r workload.Result) {
@@ -30,7 +30,7 @@ func TestBench(t *testing.T) {
 	kafka, rocketmq := []string{"--bootstrap", b.Kafka()}, []string{"-p", "rocketmq", "--bootstrap", b.NameServer()}
 	with := func(address []string, args ...string) []string { return append(args, address...) }
 
-	written, unanswered := int64(0), int64(0) // the broker may have written what had no answer in time
+	written, unanswered := int64(0), int64(0) // records still in flight at the end may have been written
 	produce := func(args ...string) {
 		r := bench(append([]string{"produce", "--size", "100", "--quiet"}, args...)...)
 		written, unanswered = written+r.Records, unanswered+r.Unanswered
@@ -46,7 +46,7 @@ func TestBench(t *testing.T) {
 			t.Errorf("%v: %d records were written, want 9", address, written-before)
 		}
 	}
-	// Either protocol's address will do.
+	// The address of either protocol works.
 	produce("--time", "100ms", "--bootstrap", b.NameServer())
 	produce("--time", "100ms", "--bootstrap", b.Kafka(), "-p", "rocketmq")
 	for _, address := range [][]string{kafka, rocketmq} {
@@ -63,7 +63,8 @@ func TestBench(t *testing.T) {
 	}
 }
 
-// TestBenchRaw: whole batches are records like any others, over few partitions and over many, and a raw consumer counts what a client library does.
+// TestBenchRaw checks that raw batches are ordinary records, with few and many partitions, and that a raw consumer
+// counts the same records as a client library.
 func TestBenchRaw(t *testing.T) {
 	b := duolog.Start(t)
 	bench := func(line string) (r workload.Result) {
@@ -89,7 +90,7 @@ func TestBenchRaw(t *testing.T) {
 	}
 }
 
-// TestBenchLease: each kind of group acknowledges all that gRPC's producer wrote.
+// TestBenchLease checks that each group type acknowledges all records of a gRPC producer.
 func TestBenchLease(t *testing.T) {
 	b := duolog.Start(t)
 	pop := "-p rocketmq --bootstrap " + b.NameServer()
@@ -107,7 +108,7 @@ func TestBenchLease(t *testing.T) {
 	}
 }
 
-// TestBenchTransactions: what was committed is in the topic, by either version of the protocol.
+// TestBenchTransactions checks that committed records are in the topic, with both transaction protocol versions.
 func TestBenchTransactions(t *testing.T) {
 	b := duolog.Start(t)
 	bench := func(args ...string) (r workload.Result) {
@@ -119,7 +120,7 @@ func TestBenchTransactions(t *testing.T) {
 		must.OK(t, json.Unmarshal(stdout.Bytes(), &r))
 		return r
 	}
-	const first = 2 * 10 // of each producer, before anything is measured
+	const first = 2 * 10 // warm-up records per producer
 	records := int64(0)
 	for _, more := range [][]string{{}, {"--old-protocol"}} {
 		r := bench(append([]string{"transactions", "--clients", "2", "--records-each", "10", "--size", "100", "--time", "100ms"}, more...)...)

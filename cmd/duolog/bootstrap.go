@@ -19,7 +19,7 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// listenerSettings say together where a node listens and what clients are told.
+// listenerSettings are the settings that define a node's listeners and advertised addresses.
 var listenerSettings = []string{"listeners", "controller.listener.names", "listener.security.protocol.map", "advertised.listeners"}
 
 // listenersOf reads a node's listeners from its settings.
@@ -36,11 +36,11 @@ func listenersOf(configs []admin.Config) ([]broker.Listener, error) {
 	return o.Listeners, err
 }
 
-// askTimeout is how long a node may take to say where it speaks the other protocol. Who is no node of ours may say nothing at all.
+// probeTimeout limits the lookup of a node's address for the other protocol. Other servers may never respond.
 const askTimeout = 10 * time.Second
 
-// reachable is the first of the addresses in a list at which somebody listens, or the first of all. Clients of both protocols are given such
-// lists, so that one node may be down.
+// reachable returns the first address in list that accepts a connection, or the first address if none does. Clients of
+// both protocols take such lists so that one node may be down.
 func reachable(ctx context.Context, list string) string {
 	all := hostport.List(list)
 	if len(all) == 0 {
@@ -60,12 +60,12 @@ func reachable(ctx context.Context, list string) string {
 	return all[0]
 }
 
-// Every verb takes the address of either protocol: a node knows where it speaks the other one.
+// Every command accepts the address of either protocol and looks up the node's listener for the one it needs.
 
-// errNoKafka says that a node has no listener for Kafka's clients.
-var errNoKafka = errors.New("names no Kafka address")
+// errNoKafka means that a node has no Kafka listener.
+var errNoKafka = errors.New("advertises no Kafka address")
 
-// connect dials the node for a verb that speaks Kafka's protocol.
+// connect dials the node for a command that uses the Kafka protocol.
 func (d *dial) connect(ctx context.Context) (*admin.Client, error) {
 	d.bootstrap = reachable(ctx, d.bootstrap)
 	c, err := d.kafkaAt(ctx, d.bootstrap)
@@ -81,12 +81,12 @@ func (d *dial) connect(ctx context.Context) (*admin.Client, error) {
 	case address != "":
 		return d.kafkaAt(ctx, address)
 	case speaks:
-		return nil, fmt.Errorf("%s speaks RocketMQ's protocol and %w; this verb needs one (--bootstrap)", d.bootstrap, errNoKafka)
+		return nil, fmt.Errorf("%s is a RocketMQ listener and %w; this command needs one (--bootstrap)", d.bootstrap, errNoKafka)
 	}
-	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap), fmt.Errorf("%w; --bootstrap is a node's address for Kafka or RocketMQ clients", err))
+	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap), fmt.Errorf("%w; --bootstrap must be a node's Kafka or RocketMQ address", err))
 }
 
-// connectRocketMQ dials the node for a verb that speaks RocketMQ's protocol.
+// connectRocketMQ dials the node for a command that uses the RocketMQ protocol.
 func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error) {
 	d.bootstrap = reachable(ctx, d.bootstrap)
 	dialer, err := d.dialer()
@@ -102,9 +102,9 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 		return nil, nobodyThere(err)
 	}
 	if _, err = c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo)); !errors.Is(err, rocketclient.ErrProtocol) {
-		return c, nil // what else may be wrong the verb will say
+		return c, nil // the command reports any other error
 	}
-	_ = c.Close() // it is of no use
+	_ = c.Close() // wrong protocol
 	if c, dialled := rocketclient.DialKafka(ctx, tools, d.bootstrap); dialled == nil {
 		_, asked := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
 		if refused := new(rocketclient.Refused); asked == nil || errors.As(asked, &refused) {
@@ -112,20 +112,20 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 		}
 		_ = c.Close()
 	}
-	address, speaks := d.rocketMQBehind(ctx, d.bootstrap) // nodes of earlier versions take no tools there
+	address, speaks := d.rocketMQBehind(ctx, d.bootstrap) // older nodes do not tunnel RocketMQ requests over Kafka listeners
 	switch {
 	case address != "":
 		return d.dialRocketMQ(ctx, dialer, address)
 	case speaks:
-		return nil, fmt.Errorf("%s speaks Kafka's protocol and names no RocketMQ address; this verb needs one (--bootstrap)", d.bootstrap)
+		return nil, fmt.Errorf("%s is a Kafka listener and advertises no RocketMQ address; this command needs one (--bootstrap)", d.bootstrap)
 	}
-	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap), fmt.Errorf("%w; --bootstrap is a node's address for Kafka or RocketMQ clients", err))
+	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap), fmt.Errorf("%w; --bootstrap must be a node's Kafka or RocketMQ address", err))
 }
 
-// nobodyThere tells a newcomer what to do when nothing listens at an address, or when it is none.
+// withDialHint adds a hint to a connection-refused or invalid-address error.
 func nobodyThere(err error) error {
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("%w; start a node (duolog start), or say where one is (--bootstrap)", err)
+		return fmt.Errorf("%w; start a node (duolog start) or specify its address (--bootstrap)", err)
 	}
 	if wrong := new(net.AddrError); errors.As(err, &wrong) {
 		return fmt.Errorf("%w%s", err, hostport.Hint(wrong.Addr))
@@ -133,8 +133,8 @@ func nobodyThere(err error) error {
 	return err
 }
 
-// kafkaBehind finds where a node that answers RocketMQ's clients at an address is reached by Kafka's, and says whether it
-// answers at all.
+// kafkaAddressOf returns the Kafka address of the node whose RocketMQ listener is at address. speaks reports whether
+// address responds to the RocketMQ protocol at all.
 func (d *dial) kafkaBehind(ctx context.Context, address string) (kafka string, speaks bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -142,7 +142,7 @@ func (d *dial) kafkaBehind(ctx context.Context, address string) (kafka string, s
 	if err != nil {
 		return "", false
 	}
-	defer func() { _ = c.Close() }() // it only read
+	defer func() { _ = c.Close() }() // read-only
 	answer, err := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerConfig))
 	if refused := new(rocketclient.Refused); err != nil {
 		return "", errors.As(err, &refused)
@@ -155,8 +155,8 @@ func (d *dial) kafkaBehind(ctx context.Context, address string) (kafka string, s
 	return "", true
 }
 
-// rocketMQBehind finds where a node that answers Kafka's clients at an address is reached by RocketMQ's, and says whether it
-// answers at all.
+// rocketMQAddressOf returns the RocketMQ address of the node whose Kafka listener is at address. speaks reports whether
+// address responds to the Kafka protocol at all.
 func (d *dial) rocketMQBehind(ctx context.Context, address string) (rocketMQ string, speaks bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -183,8 +183,8 @@ func (d *dial) rocketMQBehind(ctx context.Context, address string) (rocketMQ str
 	return "", true
 }
 
-// rocketMQBeside chooses among a node's listeners for RocketMQ clients. Brokers are the nodes as a Kafka client was told of them: its
-// way to the node is advertised for the same network, so the listener beside it is, too.
+// matchingRocketMQListener chooses one of a node's RocketMQ listeners. brokers holds the addresses advertised to this
+// Kafka client. A listener with the same advertised host is preferred, because it is reachable from the same network.
 func rocketMQBeside(listeners []broker.Listener, brokers []admin.Broker) (found broker.Listener, ok bool) {
 	var host string
 	for _, l := range listeners {
@@ -206,7 +206,7 @@ func rocketMQBeside(listeners []broker.Listener, brokers []admin.Broker) (found 
 	return found, ok
 }
 
-// told is the address that a listener's clients are given.
+// advertisedAddress returns the address that a listener advertises to clients.
 func told(l broker.Listener) string {
 	return net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(l.AdvertisedPort))
 }

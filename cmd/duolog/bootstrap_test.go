@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestOneOfSeveralAddresses: of a list, as clients have it, the first node that answers is asked.
+// TestBootstrapList checks that the first reachable address of a list is used.
 func TestOneOfSeveralAddresses(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	free, err := loopback.FreeAddresses(1)

@@ -9,10 +9,10 @@ import (
 	"github.com/duolog/duolog/admin"
 )
 
-// completeTimeout is how long a shell may wait for names.
+// completeTimeout limits the time for a shell completion.
 const completeTimeout = time.Second
 
-// completing makes a verb's first argument complete to names that the cluster knows.
+// withCompletion makes a command's first argument complete to names from the cluster.
 func (d *dial) completing(cmd *cobra.Command, names func(context.Context, *admin.Client) ([]string, error)) *cobra.Command {
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
@@ -25,7 +25,7 @@ func (d *dial) completing(cmd *cobra.Command, names func(context.Context, *admin
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer c.Close()
-		found, _ := names(ctx, c) // a shell has no place for the reason why there are none
+		found, _ := names(ctx, c) // completion cannot display errors
 		return found, cobra.ShellCompDirectiveNoFileComp
 	}
 	return cmd

@@ -19,8 +19,8 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 )
 
-// A settingFlag is a setting as a flag of `duolog start`. It keeps the text: what is wrong with it is said where all places
-// are looked at.
+// settingFlag exposes a setting as a flag of `duolog start`. It stores the raw text, which is validated when all
+// sources are merged.
 type settingFlag struct {
 	setting *broker.Setting
 	text    string
@@ -33,7 +33,7 @@ func (f *settingFlag) Set(text string) error {
 	return nil
 }
 
-// Type is what help says about the value.
+// Type returns the value placeholder shown in help.
 func (f *settingFlag) Type() string {
 	switch f.setting.Type() {
 	case controller.TypeBoolean:
@@ -47,9 +47,9 @@ func (f *settingFlag) Type() string {
 // flagName is a setting's name on the command line.
 func flagName(s *broker.Setting) string { return strings.ReplaceAll(s.Name, ".", "-") }
 
-// addSettingFlags gives every setting its flag.
+// addSettingFlags adds a flag for every setting.
 func addSettingFlags(flags *pflag.FlagSet) {
-	flags.String("config", "", "file with settings: server.properties, broker.conf, or .yaml, .toml, .json")
+	flags.String("config", "", "configuration file: server.properties, broker.conf, or .yaml, .toml, .json")
 	for _, section := range broker.Settings() {
 		for i := range section.Settings {
 			s := &section.Settings[i]
@@ -61,11 +61,11 @@ func addSettingFlags(flags *pflag.FlagSet) {
 	}
 }
 
-// mountedVariable names a settings file for a node that is told of none, if it is there. Whatever else is given counts before it, as in Kafka's
-// images.
+// mountedVariable names a configuration file that is used, if it exists, when none is specified. All other sources take
+// precedence over it, as in Kafka's images.
 const mountedVariable = fallbackPrefix + "CONFIG"
 
-// mountedFile is the settings file that whoever built an image has left room for, "" if there is none.
+// mountedFile returns the configuration file named by mountedVariable, or "" if there is none.
 func mountedFile(environ []string) string {
 	for _, e := range environ {
 		if name, ok := strings.CutPrefix(e, mountedVariable+"="); ok && name != "" {
@@ -77,8 +77,8 @@ func mountedFile(environ []string) string {
 	return ""
 }
 
-// loadOptions gathers the settings of a node from a file, if it has a name, from the environment and from flags. environ is what
-// os.Environ returns.
+// loadOptions merges a node's settings from a file (if name is set), the environment and flags. environ has the format
+// of os.Environ.
 func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []string) (o broker.Options, err error) {
 	given, err := readEnvironment(environ)
 	if err != nil {
@@ -91,7 +91,7 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 			return o, err
 		}
 		if len(assignments) == 0 {
-			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: "the settings file " + name + " sets nothing"})
+			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: "configuration file " + name + " contains no settings"})
 		}
 		isMounted := name == mountedFile(environ)
 		var inFile []broker.GivenSetting
@@ -99,7 +99,7 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 			inFile = append(inFile, broker.GivenSetting{Name: a.Key, Value: a.Value, Place: name + atLine(a.Line), Fallback: isMounted})
 		}
 		if isMounted {
-			given = append(given, inFile...) // behind the image's own defaults, before which it counts
+			given = append(given, inFile...) // overrides only the image's own defaults
 		} else {
 			given = append(inFile, given...)
 		}
@@ -115,12 +115,12 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 		}
 		if commented.MatchString(given[i].Value) {
 			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: fmt.Sprintf(
-				"%s, %s: the value is %q, with what looks like a comment; comments have lines of their own", given[i].Name, given[i].Place, given[i].Value)})
+				"%s, %s: value %q appears to contain a comment; comments must be on their own line", given[i].Name, given[i].Place, given[i].Value)})
 		}
 	}
 	for _, e := range environ {
 		if tz, ok := strings.CutPrefix(e, "TZ="); ok && checkZone(tz) != nil {
-			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: fmt.Sprintf("TZ is %q, which names no zone as Asia/Shanghai does: the times of this log are those of UTC", tz)})
+			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: fmt.Sprintf("TZ=%q is not a time zone name such as Asia/Shanghai; logging in UTC", tz)})
 		}
 	}
 	o, err = broker.MergeSettings(given)
@@ -128,27 +128,27 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 	return o, err
 }
 
-// commented is a value with a comment behind it, which .properties files take for a part of the value.
+// commented matches a trailing comment, which .properties files treat as part of the value.
 var commented = regexp.MustCompile(`\s[#;]\s`)
 
-// meant takes off what stands around a value, and refuses one that could only be misread.
+// normalizeSetting strips surrounding whitespace and quotes, and rejects invalid UTF-8 and Windows paths.
 func meant(a broker.GivenSetting) (broker.GivenSetting, error) {
 	a.Name, a.Value = strings.TrimSpace(a.Name), unquoted(strings.TrimSpace(a.Value))
 	for _, text := range []string{a.Name, a.Value} {
 		if !utf8.ValidString(text) || strings.Contains(text, charset.Lost) {
-			return a, fmt.Errorf("%s, %s: %q has letters that are not UTF-8; save or write it as UTF-8", a.Name, a.Place, strings.ToValidUTF8(text, charset.Lost))
+			return a, fmt.Errorf("%s, %s: %q is not valid UTF-8; use UTF-8 encoding", a.Name, a.Place, strings.ToValidUTF8(text, charset.Lost))
 		}
 	}
 	if s, _, ok := broker.FindSetting(a.Name); ok && runtime.GOOS != "windows" && namesFile(s.Name) && windowsPath.MatchString(a.Value) {
 		if _, err := os.Stat(a.Value); err != nil {
-			return a, fmt.Errorf("%s, %s: %q is a path of Windows, and the node runs on %s; name a path of this machine, as /var/lib/duolog",
+			return a, fmt.Errorf("%s, %s: %q is a Windows path, but the node runs on %s; use a local path such as /var/lib/duolog",
 				a.Name, a.Place, a.Value, runtime.GOOS)
 		}
 	}
 	return a, nil
 }
 
-// unquoted takes off the quotes around a whole value: .properties files and the env files of containers keep them.
+// unquoted removes quotes around a whole value, which .properties files and container env files preserve.
 func unquoted(value string) string {
 	for _, quotes := range []string{`""`, `''`, "“”", "‘’"} {
 		left, size := utf8.DecodeRuneInString(quotes)
@@ -162,7 +162,7 @@ func unquoted(value string) string {
 	return value
 }
 
-// windowsPath is the beginning of a path with a drive. Its backslashes may be gone, since in .properties files they are escapes.
+// windowsPath matches a drive letter. The backslashes may be missing, because .properties files treat them as escapes.
 var windowsPath = regexp.MustCompile(`^[A-Za-z]:`)
 
 func namesFile(setting string) bool {

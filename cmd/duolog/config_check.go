@@ -11,26 +11,28 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 )
 
-// checked is what a start would make of a settings file.
+// checkResult is the output of duolog config check.
 type checked struct {
 	Settings   []givenSetting `json:"settings"`
-	NewCluster string         `json:"new_cluster,omitempty"` // the id of a cluster that the node founds, if the environment says one
+	NewCluster string         `json:"new_cluster,omitempty"` // id for a new cluster, if set in the environment
 	Notes      []string       `json:"notes"`
 }
 
 type givenSetting struct {
 	Name  string  `json:"name"`
-	Value *string `json:"value"` // nil: it is secret
+	Value *string `json:"value"` // nil if sensitive
 	Place string  `json:"place"`
 }
 
-// checkSettings reads settings as a start does, without one.
+// checkSettings returns the command that validates settings without starting a node.
 func (d *dial) checkSettings() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [FILE]",
-		Short: "Read a settings file as a start would, and say what it sets or what is wrong",
-		Long: `Read a settings file, and the environment, as duolog start --config FILE would, and say what is set, by its own name, and where.
-Exit status 1 means that a node would not start with it, and the line says why. Nothing is started or written.`,
+		Short: "Validate a configuration file and show the resulting settings",
+		Long: `Read a configuration file and the environment as duolog start --config FILE would, and show each setting with its
+canonical name and source.
+
+Exit status 1 means that a node would not start; the error gives the reason. Nothing is started or written.`,
 		Example: "  duolog config check server.properties\n  duolog config check broker.conf -o json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -55,7 +57,7 @@ Exit status 1 means that a node would not start with it, and the line says why. 
 	}
 }
 
-// givenSettings are those that are set, in the order of the table.
+// givenSettings returns the explicitly set settings, in the order of the settings table.
 func givenSettings(o *broker.Options) []givenSetting {
 	all := []givenSetting{}
 	for _, section := range broker.Settings() {
@@ -78,7 +80,7 @@ func givenSettings(o *broker.Options) []givenSetting {
 
 func (c checked) write(w writer) error {
 	if len(c.Settings) == 0 {
-		fmt.Fprintln(w, "nothing is set: a node starts with its defaults")
+		fmt.Fprintln(w, "no settings given; a node would start with the defaults")
 	} else {
 		table := newTable(w, "SETTING", "VALUE", "FROM")
 		for _, s := range c.Settings {
@@ -89,7 +91,7 @@ func (c checked) write(w writer) error {
 		}
 	}
 	if c.NewCluster != "" {
-		fmt.Fprintf(w, "a new cluster gets the id %s; a data directory that belongs to one keeps its own\n", whole(c.NewCluster))
+		fmt.Fprintf(w, "a new cluster gets the id %s; an existing data directory keeps its cluster id\n", whole(c.NewCluster))
 	}
 	for _, note := range c.Notes {
 		fmt.Fprintln(w, note)

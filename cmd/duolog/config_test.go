@@ -51,7 +51,7 @@ func TestGroupSettings(t *testing.T) {
 	}
 }
 
-// settingOf is what a setting came out as.
+// settingOf returns the resulting value of a setting.
 func settingOf(t *testing.T, o *broker.Options, name string) string {
 	t.Helper()
 	s, _, ok := broker.FindSetting(name)
@@ -178,7 +178,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	}
 }
 
-// TestVariablesAreJudgedAsKeys: a setting that only Kafka has is the same by the environment as in a file.
+// TestKafkaOnlyVariables checks that a Kafka-only setting is treated the same in the environment as in a file.
 func TestVariablesAreJudgedAsKeys(t *testing.T) {
 	for _, variable := range []string{"KAFKA_AUTHORIZER_CLASS_NAME=a.B", "KAFKA_SASL_ENABLED_MECHANISMS=GSSAPI", "KAFKA_SUPER_USERS=User:a"} {
 		if _, err := load(t, nil, []string{variable}); err == nil || !strings.Contains(err.Error(), "not served") {
@@ -199,7 +199,8 @@ func TestVariablesAreJudgedAsKeys(t *testing.T) {
 	}
 }
 
-// TestFilesAsTheyAreSaved: however an editor, a tool or a person writes a file, the same is set, or one sentence says what is wrong.
+// TestFileEncodingsAndFormats checks that every encoding and format of a file yields the same settings or a clear
+// error.
 func TestFilesAsTheyAreSaved(t *testing.T) {
 	const properties = "# données\nnum.partitions=5\nlog.retention.ms=604800000\nbroker.rack=züri\n"
 	wide := func(text string) string {
@@ -241,7 +242,7 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 	}
 }
 
-// TestNotesOfFiles: what may not be meant is said, and holds.
+// TestFileWarnings checks that suspicious values cause a warning but are applied.
 func TestNotesOfFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "the settings file p sets nothing", "cluster.name=shop # ours": `the value is "shop # ours", with what looks like a comment`,
@@ -252,7 +253,7 @@ func TestNotesOfFiles(t *testing.T) {
 	}
 }
 
-// TestSettingsFilesOnDisk: a pipe is read like a file, and what can't be read is named.
+// TestSettingsFilesOnDisk checks that a pipe is read like a file, and that read errors name the file.
 func TestSettingsFilesOnDisk(t *testing.T) {
 	r, w, err := os.Pipe()
 	must.OK(t, err)
@@ -274,7 +275,7 @@ func TestSettingsFilesOnDisk(t *testing.T) {
 	}
 }
 
-// TestSettingsAreChecked: a file is read without a node, and a secret in it is told to nobody.
+// TestConfigCheck checks that a file is validated without a node and that secrets are not printed.
 func TestSettingsAreChecked(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "broker.conf")
 	writeFile(t, file, "fileReservedTime=48\nbrokerRole=ASYNC_MASTER\nlisteners=PLAINTEXT://:1,CONTROLLER://:2\n"+
@@ -293,7 +294,7 @@ func TestSettingsAreChecked(t *testing.T) {
 	}
 }
 
-// TestVariablesOfServices: what Kubernetes and Docker set for a service or a link is no setting, whatever it is called.
+// TestServiceVariablesAreIgnored checks that Kubernetes service and Docker link variables are never read as settings.
 func TestVariablesOfServices(t *testing.T) {
 	var environ []string
 	for _, service := range []string{"DUOLOG", "DUOLOG_ROCKETMQ", "DUOLOG_NODE_1", "KAFKA", "KAFKA_BROKER"} {
@@ -315,7 +316,7 @@ func TestVariablesOfServices(t *testing.T) {
 	}
 }
 
-// TestAnUnknownZoneIsTold: Go would silently take UTC.
+// TestUnknownTimeZoneWarning checks the warning for an unknown TZ, for which Go silently uses UTC.
 func TestAnUnknownZoneIsTold(t *testing.T) {
 	for zone, warnings := range map[string]int{"": 0, "UTC": 0, "Asia/Kolkata": 0, "Asia/Calcuta": 1} {
 		o, err := load(t, nil, []string{"TZ=" + zone})
@@ -325,7 +326,7 @@ func TestAnUnknownZoneIsTold(t *testing.T) {
 	}
 }
 
-// TestVariablesOfImages: containers are told as the images of Kafka are.
+// TestKafkaImageVariables checks that the environment variables of Kafka's container images are accepted.
 func TestVariablesOfImages(t *testing.T) {
 	for _, test := range []struct{ variables, name, want string }{
 		{"KAFKA_CFG_LOG_RETENTION_HOURS=48", "log.retention.ms", "172800000"},
@@ -354,7 +355,7 @@ func TestVariablesOfImages(t *testing.T) {
 	}
 }
 
-// TestClusterIDOfImages: CLUSTER_ID names the cluster that a node founds. One that exists keeps its own.
+// TestClusterIDVariable checks that CLUSTER_ID sets the id of a new cluster, and that an existing cluster keeps its id.
 func TestClusterIDOfImages(t *testing.T) {
 	dir := t.TempDir()
 	for _, id := range []string{"MkU3OEVBNTcwNTJENDM2Qk", "another"} {
@@ -384,7 +385,7 @@ func TestEnvironmentSpelling(t *testing.T) {
 	}
 }
 
-// TestDocumentedListeners: the example of docs/listeners.md is one that a node takes.
+// TestDocumentedListeners checks that a node accepts the example in docs/listeners.md.
 func TestDocumentedListeners(t *testing.T) {
 	text, err := os.ReadFile("../../docs/listeners.md")
 	must.OK(t, err)

@@ -13,7 +13,7 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// delayVerbs is what the verbs about delayed messages share.
+// delayCommands holds the state shared by the delay subcommands.
 type delayVerbs struct{ dial }
 
 func newDelay() *cobra.Command {
@@ -27,14 +27,14 @@ func newDelay() *cobra.Command {
 	return cmd
 }
 
-// flags are those of every verb that asks a RocketMQ broker for what it holds back.
+// flags adds the connection and output flags of commands that use the RocketMQ protocol.
 func (d *delayVerbs) flags(cmd *cobra.Command) {
 	d.addSecurity(cmd.PersistentFlags())
-	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:10911", "address of any node, RocketMQ's or Kafka's, or several: a:9092,b:9092")
+	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:10911", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.PersistentFlags().StringVarP(&d.output, "output", "o", "text", "text or json")
 }
 
-// call runs a verb on a connection to the broker.
+// call runs a command on a connection to the broker.
 func (d *delayVerbs) call(cmd *cobra.Command, verb func(ctx context.Context, c *rocketclient.Client) error) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
@@ -42,7 +42,7 @@ func (d *delayVerbs) call(cmd *cobra.Command, verb func(ctx context.Context, c *
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // every answer has arrived
+	defer func() { _ = c.Close() }() // all responses have been read
 	return verb(ctx, c)
 }
 
@@ -51,7 +51,7 @@ func (d *delayVerbs) list() *cobra.Command {
 	var key string
 	cmd := &cobra.Command{
 		Use:     "list [TOPIC]",
-		Short:   "List what waits to be delivered, in the order in which it falls due",
+		Short:   "List pending delayed messages in order of delivery time",
 		Example: "  duolog delay list orders --limit 20",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,8 +64,8 @@ func (d *delayVerbs) list() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&key, "key", "", "only messages with this key or unique id, among the first 10,000 of each shard")
-	cmd.Flags().IntVar(&limit, "limit", 50, "messages at most")
+	cmd.Flags().StringVar(&key, "key", "", "list only messages with this key or unique id; searches the first 10,000 of each shard")
+	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of messages")
 	return cmd
 }
 
@@ -92,7 +92,7 @@ func orDash(s string) string {
 func (d *delayVerbs) recall() *cobra.Command {
 	return &cobra.Command{
 		Use:     "recall HANDLE...",
-		Short:   "Take delayed messages back, by the handles that list or their send gave: they are never delivered",
+		Short:   "Cancel delayed messages by the recall handles from delay list or the send response",
 		Example: "  duolog delay recall djEgb3JkZXJzIGR1b2xvZy0wIDE3…",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, handles []string) error {
@@ -117,12 +117,12 @@ func (d *delayVerbs) flush() *cobra.Command {
 	var handles []string
 	cmd := &cobra.Command{
 		Use:     "flush [TOPIC]",
-		Short:   "Deliver delayed messages now: all of a topic, or those that handles name",
+		Short:   "Deliver delayed messages now, by topic or by recall handle",
 		Example: "  duolog delay flush orders",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (len(args) == 0) == (len(handles) == 0) {
-				return fmt.Errorf("%w: either a topic or --handle says what to deliver", errUsage)
+				return fmt.Errorf("%w: specify either a topic or --handle", errUsage)
 			}
 			return d.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				sum, err := admin.DeliverNow(ctx, c, strings.Join(args, ""), handles)
@@ -133,6 +133,6 @@ func (d *delayVerbs) flush() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringArrayVar(&handles, "handle", nil, "recall handle of one message, may be repeated")
+	cmd.Flags().StringArrayVar(&handles, "handle", nil, "recall handle of a message; can be repeated")
 	return cmd
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// TestDelayVerbs lists what Kafka's producers delayed, recalls one, delivers one by its handle and the rest by topic.
+// TestDelayCommands lists delayed Kafka records, recalls one, delivers one by its handle and the rest by topic.
 func TestDelayVerbs(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	kafka := n.addresses["PLAINTEXT"]

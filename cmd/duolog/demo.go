@@ -28,12 +28,13 @@ const (
 func newDemo() *cobra.Command {
 	return &cobra.Command{
 		Use:   "demo",
-		Short: "Show in a few seconds what a node does, on one that is gone afterwards",
-		Long: `Show in a few seconds what a node does, on one that is gone afterwards: it listens on free ports and keeps its data in a temporary
-directory.
+		Short: "Run a short demonstration on a temporary node",
+		Long: `Run a demonstration of a few seconds on a temporary node, which listens on free ports and stores its data in a
+temporary directory.
 
-franz-go, a Kafka client, writes orders, some of them delayed; by RocketMQ's protocol they are read as messages, filtered by tag and
-found by key; and the other way round. Everything is counted. Exit status 0 means that each record arrived exactly once.`,
+The Kafka client franz-go produces orders and delayed reminders. A RocketMQ client consumes them, filters by tag and
+looks up a key. Messages are also sent in the opposite direction. Exit status 0 means that every record was received
+exactly once.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), demoTimeout)
@@ -42,7 +43,7 @@ found by key; and the other way round. Everything is counted. Exit status 0 mean
 			if err != nil {
 				return err
 			}
-			defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that stays does no harm
+			defer func() { _ = os.RemoveAll(dir) }() // a leftover temporary directory is harmless
 			began := time.Now()
 			node, err := duolog.Open(ctx, duolog.Options{Dir: filepath.Join(dir, "data")})
 			if err != nil {
@@ -51,7 +52,7 @@ found by key; and the other way round. Everything is counted. Exit status 0 mean
 			d := &demo{node: node, out: cmd.OutOrStdout()}
 			fmt.Fprintf(d.out, "node up in %d ms   kafka %s   rocketmq %s   http %s\n", time.Since(began).Milliseconds(), node.Kafka(), node.NameServer(), node.HTTP())
 			if err := d.run(ctx); err != nil {
-				_ = node.Close() // err says more
+				_ = node.Close() // err takes precedence
 				return err
 			}
 			if err := node.Close(); err != nil {
@@ -63,7 +64,7 @@ found by key; and the other way round. Everything is counted. Exit status 0 mean
 	}
 }
 
-// demo is a node that is shown.
+// demo holds the node and the clients of duolog demo.
 type demo struct {
 	node     *duolog.Broker
 	out      writer
@@ -81,7 +82,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	if d.rocketmq, err = client.Dial(ctx, d.node.NameServer()); err != nil {
 		return err
 	}
-	defer func() { _ = d.rocketmq.Close() }() // every answer has arrived
+	defer func() { _ = d.rocketmq.Close() }() // all responses have been read
 	for _, step := range []struct {
 		client, arrow, topic, what string
 		do                         func(context.Context) (remark string, err error)
@@ -104,7 +105,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// number writes 12345 as 12,345.
+// number formats 12345 as 12,345.
 func number(n int) string {
 	if n < 1000 {
 		return strconv.Itoa(n)
@@ -121,7 +122,7 @@ func (d *demo) writeOrders(ctx context.Context) (string, error) {
 		records[i] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "order-", i), Value: strconv.AppendInt(nil, int64(i), 10),
 			Headers: []kgo.RecordHeader{{Key: "TAGS", Value: []byte(tagOf(i))}}}
 	}
-	return "each with a header TAGS", d.kafka.ProduceSync(ctx, records...).FirstErr()
+	return "each with a TAGS header", d.kafka.ProduceSync(ctx, records...).FirstErr()
 }
 
 func (d *demo) writeReminders(ctx context.Context) (string, error) {
@@ -138,7 +139,7 @@ func (d *demo) readOrders(ctx context.Context) (string, error) {
 		return "", err
 	}
 	paid, err := d.read(ctx, "orders", "paid", demoOrders/4)
-	return fmt.Sprintf("tag \"paid\" kept %s", number(len(paid))), err
+	return fmt.Sprintf("tag \"paid\" matched %s", number(len(paid))), err
 }
 
 func (d *demo) readReminders(ctx context.Context) (string, error) {
@@ -147,7 +148,7 @@ func (d *demo) readReminders(ctx context.Context) (string, error) {
 	for _, age := range found {
 		late = max(late, age-demoDelay)
 	}
-	return fmt.Sprintf("%d ms late at most", late.Milliseconds()), err
+	return fmt.Sprintf("at most %d ms late", late.Milliseconds()), err
 }
 
 func (d *demo) findOrder(ctx context.Context) (string, error) {
@@ -171,7 +172,7 @@ func (d *demo) writePayments(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	return "each on disk before the next, the first made the topic", nil
+	return "synchronous sends, topic auto-created", nil
 }
 
 func (d *demo) readPayments(ctx context.Context) (string, error) {
@@ -187,10 +188,10 @@ func (d *demo) readPayments(ctx context.Context) (string, error) {
 			}
 		}
 	}
-	return "the same bytes", nil
+	return "identical bytes", nil
 }
 
-// counted notes numbered records as they come, with how old they were.
+// receivedSet maps the number of each received record to its age.
 type counted map[int]time.Duration
 
 func (c counted) note(body []byte, age time.Duration) error {
@@ -199,13 +200,13 @@ func (c counted) note(body []byte, age time.Duration) error {
 		return err
 	}
 	if _, twice := c[n]; twice {
-		return fmt.Errorf("record %d came twice", n)
+		return fmt.Errorf("record %d received twice", n)
 	}
 	c[n] = age
 	return nil
 }
 
-// read pulls a topic's queues side by side, as a RocketMQ consumer does, until so many messages have come.
+// read pulls a topic's queues concurrently, like a RocketMQ consumer, until it has received wanted messages.
 func (d *demo) read(ctx context.Context, topic, tag string, wanted int) (counted, error) {
 	queues, err := d.rocketmq.Queues(ctx, topic)
 	if err != nil {
@@ -245,7 +246,7 @@ func (d *demo) read(ctx context.Context, topic, tag string, wanted int) (counted
 	}
 	all.Wait()
 	if err := context.Cause(ctx); len(seen) != wanted {
-		return nil, fmt.Errorf("%d of %d came: %w", len(seen), wanted, err)
+		return nil, fmt.Errorf("received %d of %d messages: %w", len(seen), wanted, err)
 	}
 	return seen, nil
 }

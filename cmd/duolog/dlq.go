@@ -11,16 +11,16 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// dead is what the verbs about dead letters share.
+// dlqCommands holds the state shared by the dlq subcommands.
 type dead struct{ reading }
 
 func newDLQ() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dlq",
-		Short: "List, show, resend and purge dead letters: messages that a group has given up",
-		Long: `List, show, resend and purge dead letters: messages that a consumer group of RocketMQ's, or a share group of Kafka's, has given up.
+		Short: "List, show, resend and purge dead-letter messages",
+		Long: `List, show, resend and purge the dead-letter messages of RocketMQ consumer groups and Kafka share groups.
 
-Each group has a topic of them, %DLQ%GROUP to RocketMQ's clients and dlq.GROUP to Kafka's.`,
+Each group has a dead-letter topic, named %DLQ%GROUP for RocketMQ clients and dlq.GROUP for Kafka clients.`,
 	}
 	d := &dead{}
 	cmd.AddCommand(d.list(), d.show(), d.resend(), d.purge())
@@ -30,13 +30,13 @@ Each group has a topic of them, %DLQ%GROUP to RocketMQ's clients and dlq.GROUP t
 	return cmd
 }
 
-// run runs a verb on a connection to the cluster.
+// run runs a command on a connection to the cluster.
 func (d *dead) run(cmd *cobra.Command, verb func(ctx context.Context, c *client.Client) error) error {
 	c, err := d.open(cmd)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // every answer has arrived
+	defer func() { _ = c.Close() }() // all responses have been read
 	return verb(cmd.Context(), c)
 }
 
@@ -68,9 +68,9 @@ func (d *dead) show() *cobra.Command {
 	var most int
 	cmd := &cobra.Command{
 		Use:     "show GROUP",
-		Short:   "Show a group's latest dead letters, and where they come from",
+		Short:   "Show a group's newest dead letters and their original topics",
 		Example: "  duolog dlq show billing -n 5\n  duolog dlq show billing -o json",
-		Args:    exactly("a group's name"),
+		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
 				found, sum, err := admin.DeadLetters(ctx, c, args[0], most)
@@ -81,11 +81,11 @@ func (d *dead) show() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&most, "records", "n", 20, "how many, the latest first")
+	cmd.Flags().IntVarP(&most, "records", "n", 20, "number of messages, newest first")
 	return cmd
 }
 
-// bodyColumn is how much of a body stands in a table.
+// bodyColumn is the maximum number of body characters shown in a table.
 const bodyColumn = 60
 
 func writeLetters(w writer, found []client.Message, sum int64) error {
@@ -110,14 +110,14 @@ func (d *dead) resend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "resend GROUP [PLACE…]",
 		Aliases: []string{"redrive"},
-		Short:   "Give a group its dead letters once more: all of them, or those at the places that show names",
-		Long: `Give a group its dead letters once more: all of them, or those at the places that "duolog dlq show" names.
+		Short:   "Redeliver a group's dead letters, all or selected ones",
+		Long: `Redeliver all of a group's dead letters, or only those listed in the PLACE column of "duolog dlq show".
 
-They go to the group's retry topic, so no other group sees them again; --to sends them to another topic, for all its readers. Share
-groups need it, because they have no retry topic. Each is deleted from the dead letters once it is sent, unless places are
-named: those are copies. What is interrupted may be sent again.`,
+Messages go to the group's retry topic, so other groups do not receive them again. --to sends them to another topic
+and all its consumers; share groups require it because they have no retry topic. Sent messages are deleted from the
+dead-letter topic, except when selected by PLACE. An interrupted resend may cause duplicates.`,
 		Example: "  duolog dlq resend billing\n  duolog dlq resend billing broker-0/0@42\n  duolog dlq resend billing --to orders",
-		Args:    atLeast("a group's name"),
+		Args:    atLeast("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
 				sent, target, err := admin.ResendDeadLetters(ctx, c, args[0], to, args[1:])
@@ -129,7 +129,7 @@ named: those are copies. What is interrupted may be sent again.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "send them to this topic instead")
+	cmd.Flags().StringVar(&to, "to", "", "send to this topic instead of the retry topic")
 	return cmd
 }
 
@@ -138,7 +138,7 @@ func (d *dead) purge() *cobra.Command {
 		Use:     "purge GROUP",
 		Short:   "Delete a group's dead letters",
 		Example: "  duolog dlq purge billing",
-		Args:    exactly("a group's name"),
+		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
 				sum, err := admin.PurgeDeadLetters(ctx, c, args[0])
@@ -146,7 +146,7 @@ func (d *dead) purge() *cobra.Command {
 					return err
 				}
 				return d.say(cmd.OutOrStdout(), map[string]any{"group": args[0], "purged": sum},
-					"purged %s of %s", count(int(sum), "dead letter"), args[0])
+					"purged %s of group %s", count(int(sum), "dead letter"), args[0])
 			})
 		},
 	}

@@ -13,12 +13,12 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// giveUp says for a group that it will never consume a message.
+// deadLetter sends a message to a group's dead-letter topic.
 func giveUp(t *testing.T, address, group string, m *rocketclient.Message) {
 	t.Helper()
 	c, err := rocketclient.Dial(t.Context(), address)
 	must.OK(t, err)
-	defer func() { _ = c.Close() }() // every answer has arrived
+	defer func() { _ = c.Close() }() // all responses have been read
 	_, at, err := remoting.ParseOffsetMessageID(m.OffsetID)
 	must.OK(t, err)
 	r := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", group).IntField("offset", at).Field("originTopic", m.Topic).
@@ -28,7 +28,8 @@ func giveUp(t *testing.T, address, group string, m *rocketclient.Message) {
 	}
 }
 
-// TestAKafkaRecordSurvivesItsFailures: a group gives it up, and it is sent again, twice, with nothing of it lost, added or acted upon.
+// TestKafkaRecordSurvivesDeadLettering dead-letters and resends a Kafka record twice, and checks that no header is
+// lost, added or interpreted.
 func TestAKafkaRecordSurvivesItsFailures(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}
@@ -62,7 +63,7 @@ func TestAKafkaRecordSurvivesItsFailures(t *testing.T) {
 	}
 }
 
-// TestDeadLetters looks at what a group has given up, gives it back to the group, and sends some of it elsewhere.
+// TestDeadLetters lists a group's dead letters, resends them to the group, and sends some to another topic.
 func TestDeadLetters(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}
@@ -113,7 +114,7 @@ func TestDeadLetters(t *testing.T) {
 		t.Errorf("what was sent again is still listed: %q", got)
 	}
 
-	for _, m := range read("get", "%RETRY%billing", "--key", "k1") { // they fail once more
+	for _, m := range read("get", "%RETRY%billing", "--key", "k1") { // dead-letter them again
 		giveUp(t, n.addresses["ROCKETMQ"], "billing", &m)
 	}
 	if got := v.ok("dlq", "purge", "billing"); got != "purged 3 dead letters of billing\n" {

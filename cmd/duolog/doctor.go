@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// verdict is what became of a look at something.
+// verdict is the outcome of a check.
 type verdict string
 
 const (
@@ -27,31 +27,31 @@ const (
 	wrong   verdict = "wrong"
 )
 
-// finding is one thing that was looked at.
+// finding is the result of one check.
 type finding struct {
 	What    string  `json:"what"`
 	Verdict verdict `json:"verdict"`
 	Says    string  `json:"says"`
-	Mend    string  `json:"mend,omitempty"` // what to do about it
+	Mend    string  `json:"mend,omitempty"` // suggested fix
 }
 
-// doctor looks at a cluster from where it stands, as a client would that runs there.
+// doctor checks a cluster from the point of view of a client on this machine.
 type doctor struct {
 	*dial
 	dataDir  string
-	down     []int32 // nodes that don't answer the others, or that can't be reached from here
+	down     []int32 // nodes unreachable from their peers or from this machine
 	findings []finding
 
-	meetRocketMQ bool     // a node has a listener for RocketMQ's clients
-	apart        []string // nodes that have none
+	meetRocketMQ bool     // some node has a RocketMQ listener
+	apart        []string // nodes without a RocketMQ listener
 }
 
 func (d *doctor) note(v verdict, what, mend, format string, args ...any) {
 	d.findings = append(d.findings, finding{What: what, Verdict: v, Says: fmt.Sprintf(format, args...), Mend: mend})
 }
 
-// errUnwell is what is wrong, once it has been shown.
-var errUnwell = errors.New("something is wrong")
+// errChecksFailed is returned after the failed checks have been printed.
+var errUnwell = errors.New("checks failed")
 
 const (
 	dialTimeout   = 3 * time.Second
@@ -62,14 +62,14 @@ func newDoctor() *cobra.Command {
 	d := &doctor{}
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find out who can't connect to a cluster, and why; look at clock, disk, memory, limits and lag",
-		Long: `Find out who can't connect to a cluster, and why.
+		Short: "Diagnose connectivity and check clock, disk, memory, limits and consumer lag",
+		Long: `Diagnose client connectivity and check the health of a cluster.
 
-Every address that the nodes tell clients is dialled from here, in its protocol, as a client would that runs on this machine: run it
-where your clients run. Then each node's clock, disk, memory, file limit and data directory are looked at, and how far consumers
-are behind. Whatever is wrong comes with the setting that mends it. Exit status 1 means that something is wrong.
+The command connects to every advertised address with the matching protocol, as a client on this machine would, so
+run it where your clients run. It then checks each node's clock, disk, memory, open file limit and data directory, and
+the consumer lag. Each problem is shown with a suggested fix. Exit status 1 means that a check failed.
 
-Where no node answers, the data directory on this machine is looked at.`,
+If no node responds, the data directory on this machine is checked.`,
 		Example: "  duolog doctor\n  duolog doctor --bootstrap broker.example:9092 -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -88,7 +88,7 @@ Where no node answers, the data directory on this machine is looked at.`,
 		},
 	}
 	d.dial = newDial(cmd)
-	cmd.Flags().StringVar(&d.dataDir, "data-dir", "data", "data directory to look at where no node answers")
+	cmd.Flags().StringVar(&d.dataDir, "data-dir", "data", "data directory to check if no node responds")
 	return cmd
 }
 
@@ -109,26 +109,26 @@ func (d *doctor) write(w writer) error {
 			fmt.Fprintf(w, "    → %s\n", text.Escape(f.Mend))
 		}
 	}
-	_, err := fmt.Fprintf(w, "%d well, %s, %d wrong\n", d.count(well), count(d.count(dubious), "warning"), d.count(wrong))
+	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", d.count(well), count(d.count(dubious), "warning"), d.count(wrong))
 	return err
 }
 
-// examine looks at everything. Its error is that of the command line; what is wrong with the cluster is a finding.
+// examine runs all checks. Cluster problems are recorded as findings, not returned as errors.
 func (d *doctor) examine(ctx context.Context) error {
 	c, err := d.connect(ctx)
 	if err != nil {
-		d.note(wrong, "bootstrap address", "start a node (duolog start), or say where one is (--bootstrap)", "%v", err)
+		d.note(wrong, "bootstrap address", "start a node (duolog start) or specify its address (--bootstrap)", "%v", err)
 		d.lookAtDirectory()
 		return nil
 	}
 	defer c.Close()
 	cluster, err := c.Members(ctx)
 	if err != nil {
-		d.note(wrong, "bootstrap address", "", "%s does not say who belongs to its cluster: %v", d.bootstrap, err)
+		d.note(wrong, "bootstrap address", "", "cannot get cluster metadata from %s: %v", d.bootstrap, err)
 		return nil
 	}
 	now := d.lookAtNodes(ctx, c)
-	d.note(well, "bootstrap address", "", "%s answers for cluster %s with %s", d.bootstrap, cluster.ClusterID, count(len(cluster.Brokers), "node"))
+	d.note(well, "bootstrap address", "", "%s serves cluster %s with %s", d.bootstrap, cluster.ClusterID, count(len(cluster.Brokers), "node"))
 	silent := 0
 	for _, b := range cluster.Brokers {
 		if len(cluster.Brokers) > 1 && !d.isDown(b.ID) && !d.reach(ctx, b) {
@@ -142,8 +142,8 @@ func (d *doctor) examine(ctx context.Context) error {
 	}
 	if d.meetRocketMQ {
 		for _, node := range d.apart {
-			d.note(dubious, node, "name them in its listeners, as in ROCKETMQ://:10911,NAMESRV://:9876",
-				"it has no listeners for RocketMQ's clients, and other nodes do; these pass on what is asked of the partitions that it leads, which takes longer")
+			d.note(dubious, node, "add RocketMQ listeners to its listeners setting, such as ROCKETMQ://:10911,NAMESRV://:9876",
+				"no RocketMQ listeners, unlike other nodes; they forward requests for the partitions that it leads, which adds latency")
 		}
 	}
 	d.lookAtQuorum(now)
@@ -152,18 +152,18 @@ func (d *doctor) examine(ctx context.Context) error {
 	}
 	switch {
 	case now.closed > 0:
-		d.note(dubious, "consumers", "", "they are not looked at while partitions take no writes")
+		d.note(dubious, "consumers", "", "not checked while partitions are unavailable for writes")
 		return nil
 	case silent > 0:
-		d.note(dubious, "consumers", "", "they are not looked at while nodes don't answer")
+		d.note(dubious, "consumers", "", "not checked while nodes are not responding")
 		return nil
 	}
 	d.lookAtLag(ctx, c)
 	return nil
 }
 
-// reach dials a node that others send clients on to. If nothing answers, it is named here and the others are not blamed for it: the cluster takes some
-// seconds to notice that a node has ended.
+// reach dials a broker's advertised address. An unreachable node is reported here so that its failure is not attributed
+// to other nodes: the cluster takes a few seconds to detect it.
 func (d *doctor) reach(ctx context.Context, b admin.Broker) bool {
 	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -177,11 +177,12 @@ func (d *doctor) reach(ctx context.Context, b admin.Broker) bool {
 
 func (d *doctor) noteUnreached(b admin.Broker, err error) {
 	d.note(wrong, fmt.Sprintf("node %d", b.ID),
-		"start the node if it has ended; if it runs, its address has to work from here, or clients need another one: advertised.listeners on that node",
-		"clients are sent to %s, and %s", b.Address, unreachable(b.Address, err))
+		"start the node if it is down; otherwise make its address reachable from here or change advertised.listeners on that node",
+		"advertises %s, but %s", b.Address, unreachable(b.Address, err))
 }
 
-// visit looks at one node: through the connection that stands, if the node's own address does not work. It reports whether the node answers.
+// visit checks one node, through the bootstrap connection if the node's advertised address does not work. It reports
+// whether the node responded.
 func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster admin.Members, b admin.Broker) bool {
 	from := bootstrap
 	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -195,7 +196,7 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 	}
 	configs, err := from.NodeConfigs(ctx)
 	if err != nil {
-		d.note(dubious, fmt.Sprintf("node %d", b.ID), "", "it does not tell its settings: %v", err)
+		d.note(dubious, fmt.Sprintf("node %d", b.ID), "", "cannot read settings: %v", err)
 		return false
 	}
 	settings := map[string]string{}
@@ -207,7 +208,7 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 	return true
 }
 
-// lookAtDirectory says whose the data directory is, when no node answers.
+// checkDataDir checks the local data directory and its lock. It is used when no node responds.
 func (d *doctor) lookAtDirectory() {
 	fs := vfs.Disk{}
 	full, err := filepath.Abs(d.dataDir)
@@ -215,36 +216,36 @@ func (d *doctor) lookAtDirectory() {
 		full = d.dataDir
 	}
 	if _, err := fs.Size(filepath.Join(full, "meta.properties")); err != nil {
-		d.note(well, "data directory", "", "%s holds no data of a node; duolog start makes it", full)
+		d.note(well, "data directory", "", "%s contains no node data; duolog start initializes it", full)
 		return
 	}
 	lock, err := fs.Lock(filepath.Join(full, "lock"), "duolog doctor, pid "+strconv.Itoa(os.Getpid()))
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
-		d.note(dubious, "data directory", "give that node's address by --bootstrap; its first lines name it, and its log says if it is still starting",
-			"a node runs on %s, but not at %s: %v", full, d.bootstrap, err)
+		d.note(dubious, "data directory", "pass that node's address with --bootstrap; its startup output lists the address, and its log shows whether it is still starting",
+			"a node is running on %s, but not at %s: %v", full, d.bootstrap, err)
 		return
 	case err != nil:
-		d.note(wrong, "data directory", "give the directory to the user who runs the node", "%s can't be written by user %d: %v", full, os.Getuid(), err)
+		d.note(wrong, "data directory", "make the directory writable by the user that runs the node", "%s is not writable by user %d: %v", full, os.Getuid(), err)
 		return
 	}
 	_ = lock.Close() // nothing was written
-	d.note(well, "data directory", "", "%s can be written, and no node runs on it", full)
+	d.note(well, "data directory", "", "%s is writable and not in use by a node", full)
 }
 
-// lookAtLag names the groups that are behind with nobody there to read.
+// checkLag reports consumer lag, and warns about lagging groups that have no members or no committed offsets.
 func (d *doctor) lookAtLag(ctx context.Context, c *admin.Client) {
 	const most = 200
 	groups, err := c.Groups(ctx)
 	if err != nil {
-		d.note(dubious, "consumers", "", "groups can't be listed: %v", err)
+		d.note(dubious, "consumers", "", "cannot list groups: %v", err)
 		return
 	}
 	behind, worst, total := int64(0), "", int64(0)
 	for _, g := range groups[:min(len(groups), most)] {
 		described, err := c.GroupLag(ctx, g.Name)
 		if err != nil {
-			continue // it may have ended meanwhile
+			continue // the group may have been deleted
 		}
 		lag, hasCommitted := int64(0), false
 		for _, p := range described.Offsets {
@@ -255,30 +256,30 @@ func (d *doctor) lookAtLag(ctx context.Context, c *admin.Client) {
 		}
 		if lag > 0 && len(described.Members) == 0 {
 			d.note(dubious, "group "+g.Name, "start its consumers, or delete it: duolog group delete "+g.Name,
-				"%s behind, and it has no members", count(int(lag), "record"))
+				"%s behind, with no members", count(int(lag), "record"))
 		} else if lag > 0 && !hasCommitted {
-			d.note(dubious, "group "+g.Name, "look into the logs of its consumers, if they are not just starting: they may fail at the first record",
-				"%s behind; it has %s and has committed nothing yet", count(int(lag), "record"), count(len(described.Members), "member"))
+			d.note(dubious, "group "+g.Name, "unless its consumers have just started, check their logs: they may be failing on the first record",
+				"%s behind, with %s and no committed offsets", count(int(lag), "record"), count(len(described.Members), "member"))
 		}
 	}
 	if worst == "" {
-		d.note(well, "consumers", "", "%s, none is behind", count(len(groups), "group"))
+		d.note(well, "consumers", "", "%s, no lag", count(len(groups), "group"))
 		return
 	}
-	d.note(well, "consumers", "", "%s, %s behind in all, most in group %s", count(len(groups), "group"), count(int(total), "record"), worst)
+	d.note(well, "consumers", "", "%s, total lag %s, highest in group %s", count(len(groups), "group"), count(int(total), "record"), worst)
 }
 
-// unreachable says in words of people why a connection did not come about.
+// unreachable describes why a connection failed.
 func unreachable(address string, err error) string {
 	var resolving *net.DNSError
 	host, _, _ := net.SplitHostPort(address)
 	switch {
 	case errors.As(err, &resolving):
-		return fmt.Sprintf("the name %s does not resolve here", host)
+		return fmt.Sprintf("the name %s does not resolve on this machine", host)
 	case errors.Is(err, context.DeadlineExceeded), os.IsTimeout(err):
-		return "nothing answers there: the address is filtered, or leads nowhere from here"
+		return "the connection timed out: the address is firewalled or not routable from this machine"
 	case strings.Contains(err.Error(), "refused"):
-		return "nothing listens there as seen from here"
+		return "the connection was refused"
 	}
 	return err.Error()
 }

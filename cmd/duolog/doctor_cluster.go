@@ -9,15 +9,15 @@ import (
 	"github.com/duolog/duolog/admin"
 )
 
-// clusterState is what a node says of the cluster as a whole.
+// clusterState is one node's view of the cluster.
 type clusterState struct {
 	quorum     admin.Quorum
 	leaderless error // why the quorum has no leader; nil if it has one
-	closed     int   // partitions that take no writes
+	closed     int   // partitions that are unavailable for writes
 	all        int
 }
 
-// lookAtNodes finds out which nodes are down and what does not work without them. That comes first: all else follows from it.
+// checkNodes reports the nodes that are down and the impact. It runs first because most other findings follow from it.
 func (d *doctor) lookAtNodes(ctx context.Context, c *admin.Client) clusterState {
 	var now clusterState
 	now.quorum, now.leaderless = c.Quorum(ctx)
@@ -33,7 +33,7 @@ func (d *doctor) lookAtNodes(ctx context.Context, c *admin.Client) clusterState 
 	return now
 }
 
-// judgeNodes tells nodes that are down from those that are running and not ready, and reports both.
+// classifyNodes distinguishes nodes that are down from those that are running but not ready, and reports both.
 func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admin.Topic) {
 	members := map[int32]admin.QuorumNode{}
 	for _, m := range slices.Concat(now.quorum.Voters, now.quorum.Observers) {
@@ -88,19 +88,19 @@ func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admi
 	}
 }
 
-// isDown says that a node does not answer the others.
+// isDown reports whether a node is unreachable.
 func (d *doctor) isDown(id int32) bool { return slices.Contains(d.down, id) }
 
-// tellOfNodes says what to start, and what waits for it.
+// reportDownNodes reports which nodes to start and what is unavailable without them.
 func (d *doctor) tellOfNodes(now clusterState) {
 	verdict, waits := wrong, ""
 	switch {
 	case now.closed > 0 && now.closed == now.all:
-		waits = "nothing can be written"
+		waits = "all partitions are unavailable for writes"
 	case now.closed > 0:
-		waits = fmt.Sprintf("%d of %d partitions take no writes", now.closed, now.all)
+		waits = fmt.Sprintf("%d of %d partitions are unavailable for writes", now.closed, now.all)
 	case now.leaderless != nil:
-		waits = "topics and settings can't be changed, and no node can start"
+		waits = "topics and settings cannot be changed, and no node can start"
 	default:
 		verdict, waits = dubious, "the cluster is available but may not tolerate another failure"
 	}
@@ -114,16 +114,16 @@ func (d *doctor) tellOfNodes(now clusterState) {
 	if len(d.down) > 1 {
 		answer, ran, runs = "they do not respond to other nodes", "they", "they run"
 	}
-	mend := fmt.Sprintf("duolog start, where %s ran and as before; if %s, /readyz there says what is missing", ran, runs)
+	mend := fmt.Sprintf("run duolog start where %s ran, with the same settings; if %s, /readyz there shows the cause", ran, runs)
 	if verdict == dubious {
-		mend += fmt.Sprintf("; if a machine is gone for good: duolog node remove %d", d.down[0])
+		mend += fmt.Sprintf("; if a machine is permanently lost: duolog node remove %d", d.down[0])
 	}
 	d.note(verdict, "cluster", mend, "start %s: %s, and %s", nodeNames(d.down, "and"), answer, waits)
 }
 
-// lookAtQuorum says whether topics and settings can be changed, and would be if another node went.
+// checkQuorum reports whether the metadata quorum is available and whether all its voters are active.
 func (d *doctor) lookAtQuorum(now clusterState) {
-	const what, start = "metadata quorum", "start the nodes that are missing (duolog quorum status)"
+	const what, start = "metadata quorum", "start the missing nodes (duolog quorum status)"
 	q := now.quorum
 	if len(q.Voters) == 0 {
 		d.note(dubious, what, "", "no response: %v", now.leaderless)
@@ -148,7 +148,7 @@ func (d *doctor) lookAtQuorum(now clusterState) {
 	}
 	switch {
 	case q.Leader < 0 || active <= len(q.Voters)/2:
-		d.note(wrong, what, start, "%s; topics and settings can't be changed", says)
+		d.note(wrong, what, start, "%s; topics and settings cannot be changed", says)
 	case silent > 0:
 		d.note(dubious, what, start, "%s", says)
 	case len(rejoining) > 0:

@@ -12,10 +12,10 @@ import (
 	"github.com/duolog/duolog/broker"
 )
 
-// topicRow matches the name and labels of a row that says how much of the disk a topic needs.
+// topicRow matches the name and labels of the metric for a topic's disk usage.
 var topicRow = regexp.MustCompile(`^duolog_disk_topic_bytes\{kind="(\w+)",topic="(.+)"\}$`)
 
-// diskUser is a topic's data of one kind.
+// diskUser is the disk usage of one kind of data in a topic.
 type diskUser struct {
 	topic, kind string
 	bytes       float64
@@ -26,7 +26,7 @@ var diskKinds = map[string]struct{ label, advice string }{
 	broker.UsageCompacted: {"compacted", "%[1]s is compacted, so retention.ms alone does not apply: delete keys with tombstones, " +
 		"lower its min.compaction.lag.ms if set, or expire old keys with cleanup.policy=compact,delete"},
 	broker.UsageRetention: {"limited by retention", "shorten the retention of %[1]s: duolog topic alter %[1]s --config retention.ms=…"},
-	broker.UsageUnlimited: {"kept for ever", "give %[1]s a retention limit (duolog topic alter %[1]s --config retention.ms=…) " +
+	broker.UsageUnlimited: {"unlimited retention", "give %[1]s a retention limit (duolog topic alter %[1]s --config retention.ms=…) " +
 		"or delete its records (duolog topic purge %[1]s)"},
 	broker.UsageDelayed: {"delayed messages", "retention does not apply to the delayed messages of %[1]s until they are due: " +
 		"list them (duolog delay list %[1]s), then recall or flush them"},
@@ -45,11 +45,11 @@ func (v *visit) lookAtDisk(values map[string]float64) {
 	case values["duolog_disk_stalled_writes"] > 0:
 		verdict, says = wrong, says+"; logs are waiting for free space"
 	case percent >= limit:
-		verdict, says = wrong, says+fmt.Sprintf("; writes are rejected from %d %% on", limit)
+		verdict, says = wrong, says+fmt.Sprintf("; writes are rejected at %d %% or more", limit)
 	case free < reserve:
 		verdict, says = wrong, says+fmt.Sprintf("; writes are rejected because %s are reserved", mebibytes(reserve))
 	case percent >= limit-broker.DiskAdvicePercent:
-		says += fmt.Sprintf("; writes will be rejected from %d %% on", limit)
+		says += fmt.Sprintf("; writes will be rejected at %d %% or more", limit)
 	case free < reserve*3/2:
 		says += fmt.Sprintf("; writes will be rejected below %s", mebibytes(reserve))
 	default:
@@ -67,7 +67,7 @@ func (v *visit) lookAtDisk(values map[string]float64) {
 	v.note(verdict, "disk", diskAdvice(values, users), "%s", says)
 }
 
-// diskUsers returns up to three of the largest topics, without those that are small beside the first.
+// diskUsers returns up to three of the largest topics, omitting those below a tenth of the largest.
 func diskUsers(values map[string]float64) (users []diskUser) {
 	for row, bytes := range values {
 		if m := topicRow.FindStringSubmatch(row); m != nil && diskKinds[m[1]].label != "" {
@@ -83,7 +83,7 @@ func diskUsers(values map[string]float64) (users []diskUser) {
 	return users
 }
 
-// diskAdvice says how to free space, with one remedy for each kind of data.
+// diskAdvice suggests how to free space, with one remedy for each kind of data.
 func diskAdvice(values map[string]float64, users []diskUser) string {
 	var advice []string
 	data, known := values["duolog_disk_data_bytes"]

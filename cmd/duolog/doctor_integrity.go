@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// lookAtIntegrity reports the node's corrupt files, and whether the scrubber looks for more.
+// checkIntegrity reports the node's corrupt files and the state of the scrubber.
 func (v *visit) lookAtIntegrity(values map[string]float64, metrics string) {
 	const what = "stored data"
 	corrupt, known := values["duolog_corrupt_files"]

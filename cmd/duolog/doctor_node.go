@@ -21,7 +21,7 @@ import (
 	rocketmq "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// visit is a look at one node.
+// nodeCheck holds the state for checking one node.
 type visit struct {
 	*doctor
 	node     string // "node 1"
@@ -33,11 +33,11 @@ func (v *visit) note(verdict verdict, what, mend, format string, args ...any) {
 	v.doctor.note(verdict, v.node+", "+what, mend, format, args...)
 }
 
-// lookAtListeners dials what clients of each listener are told.
+// checkListeners connects to the advertised address of each listener.
 func (v *visit) lookAtListeners(ctx context.Context, configs []admin.Config) {
 	listeners, err := listenersOf(configs)
 	if err != nil {
-		v.note(dubious, "listeners", "", "they can't be understood: %v", err)
+		v.note(dubious, "listeners", "", "cannot parse listeners: %v", err)
 		return
 	}
 	if slices.ContainsFunc(listeners, func(l broker.Listener) bool { return l.Protocol == broker.RocketMQ }) {
@@ -53,24 +53,24 @@ func (v *visit) lookAtListeners(ctx context.Context, configs []admin.Config) {
 		says, err := v.ask(limited, l, address)
 		cancel()
 		if errors.Is(err, admin.ErrHandshake) {
-			v.note(dubious, what, "let the doctor connect as these clients do: --tls-ca, --tls-cert", "%s are told %s, and this machine gets no further: %v", people(l.Protocol), address, err)
+			v.note(dubious, what, "run doctor with the TLS settings of these clients: --tls-ca, --tls-cert", "%s are directed to %s, but connecting from this machine failed: %v", people(l.Protocol), address, err)
 			continue
 		}
 		if err != nil {
-			v.note(wrong, what, v.mendAddress(ctx, listeners, i), "%s are told %s, and %s; %s", people(l.Protocol), address, unreachable(address, err), symptom(l.Protocol))
+			v.note(wrong, what, v.mendAddress(ctx, listeners, i), "%s are directed to %s, but %s; %s", people(l.Protocol), address, unreachable(address, err), symptom(l.Protocol))
 			continue
 		}
 		if isLoopback(l.AdvertisedHost) {
-			says += "; only from the node's own machine"
+			says += "; reachable only from the node's own machine"
 		}
-		v.note(well, what, "", "%s reach %s: %s", people(l.Protocol), address, says)
+		v.note(well, what, "", "%s can reach %s: %s", people(l.Protocol), address, says)
 		if l.Protocol == broker.HTTP {
 			v.lookAtProcess(ctx, webOf(l, address))
 		}
 	}
 }
 
-// ask does what a client does first, and says what came of it.
+// probe performs a client's first request on a listener and describes the result.
 func (v *visit) ask(ctx context.Context, l broker.Listener, address string) (string, error) {
 	switch l.Protocol {
 	case broker.Kafka:
@@ -80,9 +80,9 @@ func (v *visit) ask(ctx context.Context, l broker.Listener, address string) (str
 	case broker.HTTP:
 		return ready(ctx, webOf(l, address), true)
 	case broker.Controller, broker.GRPC:
-		return "something listens there", try(ctx, address)
+		return "accepts connections", try(ctx, address)
 	}
-	return "", fmt.Errorf("protocol %s is not known here", l.Protocol)
+	return "", fmt.Errorf("unknown protocol %s", l.Protocol)
 }
 
 func (v *visit) tryKafka(ctx context.Context, l broker.Listener, address string) (string, error) {
@@ -91,7 +91,7 @@ func (v *visit) tryKafka(ctx context.Context, l broker.Listener, address string)
 		return "", err
 	}
 	if l.SASL && security.User == "" {
-		return "something listens there, and lets in who logs in (--login)", try(ctx, address)
+		return "accepts connections and requires SASL authentication (--login)", try(ctx, address)
 	}
 	c, err := admin.DialBy(ctx, security, address, "duolog "+version)
 	if err != nil {
@@ -103,20 +103,21 @@ func (v *visit) tryKafka(ctx context.Context, l broker.Listener, address string)
 		return "", err
 	}
 	if cluster.ClusterID != v.cluster.ClusterID {
-		return "", fmt.Errorf("another cluster answers there, %s", cluster.ClusterID)
+		return "", fmt.Errorf("the address belongs to another cluster, %s", cluster.ClusterID)
 	}
 	for _, b := range cluster.Brokers {
 		if v.isDown(b.ID) {
 			continue
 		}
 		if err := try(ctx, b.Address); err != nil {
-			return "", fmt.Errorf("the node there sends clients on to %s, but %s", b.Address, unreachable(b.Address, err))
+			return "", fmt.Errorf("the node advertises %s, but %s", b.Address, unreachable(b.Address, err))
 		}
 	}
-	return "it answers, and " + count(len(cluster.Brokers), "address") + " that it sends clients on to can be reached", nil
+	return "responds; " + count(len(cluster.Brokers), "address") + " advertised and reachable", nil
 }
 
-// tryRocketMQ asks for the brokers, as RocketMQ's tools do, and dials each: a producer would. While nodes are down, routes may lead to them.
+// tryRocketMQ lists the brokers, as RocketMQ's tools do, and dials each, as a producer would. Unreachable brokers are
+// tolerated while nodes are down, because routes may still include them.
 func (v *visit) tryRocketMQ(ctx context.Context, l broker.Listener, address string) (string, error) {
 	someDown := len(v.down) > 0
 	l.TLS = v.settings["tls.server.mode"] == "enforcing"
@@ -128,7 +129,7 @@ func (v *visit) tryRocketMQ(ctx context.Context, l broker.Listener, address stri
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = c.Close() }() // it only read
+	defer func() { _ = c.Close() }() // read-only
 	answer, err := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
 	if err != nil {
 		return "", err
@@ -149,14 +150,14 @@ func (v *visit) tryRocketMQ(ctx context.Context, l broker.Listener, address stri
 			case err == nil:
 				reached++
 			case !someDown:
-				return "", fmt.Errorf("routes lead to broker %s at %s, but %s", name, broker, unreachable(broker, err))
+				return "", fmt.Errorf("routes include broker %s at %s, but %s", name, broker, unreachable(broker, err))
 			}
 		}
 	}
-	return "it answers, and " + count(reached, "broker") + " in its routes can be reached", nil
+	return "responds; " + count(reached, "broker") + " in its routes reachable", nil
 }
 
-// try opens a connection and gives it up.
+// probeTCP opens a TCP connection and closes it.
 func try(ctx context.Context, address string) error {
 	var d net.Dialer
 	socket, err := d.DialContext(ctx, "tcp", address)
@@ -173,42 +174,42 @@ func people(p broker.Protocol) string {
 	case broker.RocketMQ, broker.NameServer:
 		return "RocketMQ clients"
 	case broker.GRPC:
-		return "RocketMQ's gRPC clients"
+		return "RocketMQ gRPC clients"
 	case broker.Controller:
 		return "other nodes"
 	}
-	return "browsers and monitors"
+	return "browsers and monitoring systems"
 }
 
-// symptom is what clients say in their own words, by which people look for the cause.
+// symptom quotes the error that clients report, which is the text users search for.
 func symptom(p broker.Protocol) string {
 	switch p {
 	case broker.Kafka:
-		return `clients here will say "client has run out of available brokers" or time out`
+		return `clients on this machine will report "client has run out of available brokers" or time out`
 	case broker.RocketMQ, broker.NameServer:
-		return `clients here will say "connect to … failed" or "No route info of this topic"`
+		return `clients on this machine will report "connect to … failed" or "No route info of this topic"`
 	case broker.GRPC:
-		return `clients here will say "UNAVAILABLE: io exception"`
+		return `clients on this machine will report "UNAVAILABLE: io exception"`
 	}
 	if p == broker.Controller {
-		return "if this machine is to run a node of the cluster, it can't take part"
+		return "a node on this machine could not join the cluster"
 	}
-	return "metrics and health can't be read from here"
+	return "metrics and health checks are unreachable from this machine"
 }
 
-// mendAddress writes the command that gives a listener another address: the one at which it can be reached from here, if it is
-// the one that was bound, or that port of the host by which the node was found.
+// addressRemedy returns the command that changes a listener's advertised address. It suggests the bound address, or the
+// listener's port on the bootstrap host, if one of them is reachable.
 func (v *visit) mendAddress(ctx context.Context, listeners []broker.Listener, which int) string {
 	l := listeners[which]
 	found, _, _ := net.SplitHostPort(v.bootstrap)
-	better, advice := "HOST:PORT", "set an address that these clients can reach, with this listener's HOST and PORT"
+	better, advice := "HOST:PORT", "replace HOST and PORT with an address that these clients can reach"
 	for _, host := range []string{l.Host, found} {
 		candidate := net.JoinHostPort(host, strconv.Itoa(l.Port))
 		limited, cancel := context.WithTimeout(ctx, dialTimeout)
 		err := try(limited, candidate)
 		cancel()
 		if err == nil {
-			better, advice = candidate, "this address works from here"
+			better, advice = candidate, "this address is reachable from this machine"
 			break
 		}
 	}
@@ -220,7 +221,7 @@ func (v *visit) mendAddress(ctx context.Context, listeners []broker.Listener, wh
 		}
 		all = append(all, other.Name+"://"+address)
 	}
-	return fmt.Sprintf("%s: duolog config set advertised.listeners=%s; clients at two places need a listener for each", advice, strings.Join(all, ","))
+	return fmt.Sprintf("%s: duolog config set advertised.listeners=%s; clients on different networks need one listener each", advice, strings.Join(all, ","))
 }
 
 func isLoopback(host string) bool {
@@ -228,7 +229,7 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// lookAtProcess reads what the node measures of itself.
+// checkProcess checks the node's metrics.
 func (v *visit) lookAtProcess(ctx context.Context, address string) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -239,10 +240,10 @@ func (v *visit) lookAtProcess(ctx context.Context, address string) {
 	}
 	response, err := webClient.Do(request)
 	if err != nil {
-		v.note(dubious, "metrics", "", "they can't be read: %v", err)
+		v.note(dubious, "metrics", "", "cannot read metrics: %v", err)
 		return
 	}
-	defer func() { _ = response.Body.Close() }() // only read
+	defer func() { _ = response.Body.Close() }() // read-only
 	v.lookAtClock(sent, time.Now(), response.Header.Get("Date"))
 	var page bytes.Buffer
 	values := gauges(io.TeeReader(response.Body, &page))
@@ -268,7 +269,7 @@ func gauges(text io.Reader) map[string]float64 {
 	return values
 }
 
-// lookAtClock compares the node's clock with this machine's, as well as a time in whole seconds tells.
+// checkClock compares the node's clock with the local one, at the one-second resolution of the Date header.
 func (v *visit) lookAtClock(sent, received time.Time, date string) {
 	const bearable = 2 * time.Second
 	there, err := http.ParseTime(date)
@@ -278,11 +279,11 @@ func (v *visit) lookAtClock(sent, received time.Time, date string) {
 	ahead := max(there.Sub(received), 0)
 	behind := max(sent.Sub(there.Add(time.Second)), 0)
 	if skew := max(ahead, behind); skew > bearable {
-		v.note(wrong, "clock", "let both machines follow a time server; delayed messages, retention and timestamps go by the node's clock",
-			"it differs from this machine's by %v or more", skew.Round(time.Second))
+		v.note(wrong, "clock", "synchronize both machines with NTP; delayed messages, retention and timestamps use the node's clock",
+			"differs from the local clock by at least %v", skew.Round(time.Second))
 		return
 	}
-	v.note(well, "clock", "", "it agrees with this machine's within %v", bearable)
+	v.note(well, "clock", "", "within %v of the local clock", bearable)
 }
 
 func (v *visit) lookAtFiles(values map[string]float64) {
@@ -292,9 +293,9 @@ func (v *visit) lookAtFiles(values map[string]float64) {
 	}
 	const few = 4096
 	connections, _ := strconv.ParseFloat(v.settings["max.connections"], 64)
-	says := fmt.Sprintf("the node may open %.0f files and connections, and has %.0f", limit, values["process_open_fds"])
+	says := fmt.Sprintf("the limit is %.0f file descriptors, %.0f in use", limit, values["process_open_fds"])
 	if limit < few || limit < connections {
-		v.note(dubious, "file limit", "raise it where the node is started (ulimit -n, LimitNOFILE=, --ulimit nofile=)",
+		v.note(dubious, "file limit", "raise the limit for the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)",
 			"%s; max.connections is %.0f", says, connections)
 		return
 	}
@@ -309,13 +310,13 @@ func (v *visit) lookAtMemory(values map[string]float64) {
 	const small = 64 << 20
 	says := "uses " + mebibytes(values["process_resident_memory_bytes"])
 	if limit < math.MaxInt64 {
-		says += " and keeps below " + mebibytes(limit)
+		says += " with a limit of " + mebibytes(limit)
 	}
 	if limit < small {
-		v.note(dubious, "memory", "grant the node more memory", "it %s, which is little", says)
+		v.note(dubious, "memory", "give the node more memory", "%s, which is low", says)
 		return
 	}
-	v.note(well, "memory", "", "it %s", says)
+	v.note(well, "memory", "", "%s", says)
 }
 
 func mebibytes(n float64) string {

@@ -10,13 +10,13 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-// lookAtPlacement checks that shards are fully replicated, spread over the racks and balanced, and reports drains.
+// checkPlacement checks that shards are fully replicated, spread over the racks and balanced, and reports drains.
 func (d *doctor) lookAtPlacement(ctx context.Context, c *admin.Client) {
 	r, err := c.Placement(ctx, false)
 	switch {
 	case errors.Is(err, admin.ErrNoPlacement):
 	case err != nil:
-		d.note(dubious, "placement", "", "it cannot be checked: %v", err)
+		d.note(dubious, "placement", "", "cannot check placement: %v", err)
 	case len(r.Nodes) > 1:
 		d.judgePlacement(r)
 	}
@@ -39,7 +39,7 @@ func (d *doctor) judgePlacement(r *placement.Report) {
 		}
 		switch {
 		case s.Moving:
-			d.note(dubious, what, "if this lasts, check that these nodes run and have free space",
+			d.note(dubious, what, "if this persists, check that these nodes are running and have free space",
 				"a replica is being added, replaced or removed; the target nodes are %s", nodes)
 		case s.RackViolation && s.Pinned:
 			d.note(dubious, what, unpin, "rack violation: it is pinned to nodes %s, which share a rack", nodes)
@@ -49,7 +49,7 @@ func (d *doctor) judgePlacement(r *placement.Report) {
 	}
 	for _, n := range r.Nodes {
 		if what := fmt.Sprintf("node %d, drain", n.ID); n.Drained && n.CanStop {
-			d.note(well, what, "", "it is complete; the node can be stopped and removed")
+			d.note(well, what, "", "complete; the node can be stopped and removed")
 		} else if n.Drained {
 			d.note(dubious, what, "do not stop the node yet", "%s", n.Waiting)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// findings runs the doctor and returns what it found, by what it looked at.
+// findings runs duolog doctor and returns its findings by check name.
 func findings(t *testing.T, wantCode int, args ...string) map[string]finding {
 	t.Helper()
 	code, stdout, stderr := command(t, append([]string{"doctor", "-o", "json"}, args...)...)
@@ -31,7 +31,7 @@ func findings(t *testing.T, wantCode int, args ...string) map[string]finding {
 	return found
 }
 
-// TestDoctorOfAWellNode: every address answers in its protocol, and the node's own measures are read.
+// TestDoctorHealthyNode checks that every listener responds in its protocol and that the node's metrics are read.
 func TestDoctorOfAWellNode(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--log-disk-high-watermark", "100")
 	v := verbs{t, n.addresses["PLAINTEXT"]}
@@ -47,7 +47,7 @@ func TestDoctorOfAWellNode(t *testing.T) {
 	}
 }
 
-// TestDoctorNamesWhoCannotConnect: an address that leads nowhere from here comes with the clients it concerns and the setting.
+// TestDoctorUnreachableListener checks that an unreachable address is reported with the affected clients and the fix.
 func TestDoctorNamesWhoCannotConnect(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",OUTSIDE://127.0.0.1:0",
 		"--listener-security-protocol-map", "OUTSIDE:PLAINTEXT",
@@ -66,7 +66,7 @@ func TestDoctorNamesWhoCannotConnect(t *testing.T) {
 	}
 }
 
-// TestDoctorBlamesTheNodeThatDoesNotAnswer: other nodes send clients on to it, and nothing is wrong with their own addresses.
+// TestDoctorUnreachableNode checks that only the unreachable node is reported, not the nodes that advertise it.
 func TestDoctorBlamesTheNodeThatDoesNotAnswer(t *testing.T) {
 	listeners := freePorts + ",CONTROLLER://127.0.0.1:0"
 	one := startNode(t, "--data-dir", t.TempDir(), "--listeners", listeners)
@@ -81,7 +81,7 @@ func TestDoctorBlamesTheNodeThatDoesNotAnswer(t *testing.T) {
 	}
 }
 
-// TestDoctorSeesACertificateEnd: before it does, and the new one is taken while the node runs.
+// TestDoctorCertificateExpiry checks the warning before a certificate expires, and that a new one is reloaded.
 func TestDoctorSeesACertificateEnd(t *testing.T) {
 	ca, err := authority.New("nodes")
 	must.OK(t, err)
@@ -107,7 +107,7 @@ func TestDoctorSeesACertificateEnd(t *testing.T) {
 	}
 }
 
-// TestDoctorWithoutANode looks at the data directory, and tells a node that runs elsewhere from none.
+// TestDoctorWithoutANode checks the data directory findings, with no node and with a node at another address.
 func TestDoctorWithoutANode(t *testing.T) {
 	dir := t.TempDir()
 	nowhere := []string{"--bootstrap", "127.0.0.1:1", "--data-dir", dir}
@@ -122,10 +122,11 @@ func TestDoctorWithoutANode(t *testing.T) {
 	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != well || !strings.Contains(f.Says, "no node runs on it") {
 		t.Errorf("%+v", f)
 	}
-	startNode(t, "--data-dir", dir, "--listeners", freePorts) // the doctor has left it as it was
+	startNode(t, "--data-dir", dir, "--listeners", freePorts) // doctor must have left the directory usable
 }
 
-// TestDoctorKnowsWhatClientsSayOfCertificates: also at a listener that the doctor can't log in at.
+// TestDoctorCertificateChain checks the certificate findings, including on a listener for which doctor has no
+// credentials.
 func TestDoctorKnowsWhatClientsSayOfCertificates(t *testing.T) {
 	ca, err := authority.New("shop")
 	must.OK(t, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/broker"
 )
 
-// webOf is an HTTP listener's address as a URL.
+// listenerURL returns the address of an HTTP listener, with an https scheme if it uses TLS.
 func webOf(l broker.Listener, address string) string {
 	if l.TLS {
 		return "https://" + address
@@ -20,7 +20,8 @@ func webOf(l broker.Listener, address string) string {
 	return address
 }
 
-// securityOf is how clients of a listener connect. Who names no authorities wants to know whether it answers, and not whether it is trusted here.
+// securityOf returns the connection settings for a listener. Without TLS flags the certificate is not verified, because
+// only reachability is being checked.
 func (v *visit) securityOf(l broker.Listener) (*admin.Security, error) {
 	given, err := v.security()
 	if err != nil {
@@ -38,7 +39,7 @@ func (v *visit) securityOf(l broker.Listener) (*admin.Security, error) {
 	return given, nil
 }
 
-// lookAtChain looks at the certificates that clients of a listener are shown, as a client does.
+// checkChain verifies a listener's certificate chain as a client would.
 func (v *visit) lookAtChain(ctx context.Context, l broker.Listener, address string) {
 	given, err := v.security()
 	if err != nil || !v.showsCertificate(l) {
@@ -46,14 +47,14 @@ func (v *visit) lookAtChain(ctx context.Context, l broker.Listener, address stri
 	}
 	var chain []*x509.Certificate
 	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
-		chain = s.PeerCertificates // they come before the listener asks for one of ours
+		chain = s.PeerCertificates // received before the server requires a client certificate
 		return nil
 	}}}
 	if conn, err := d.DialContext(ctx, "tcp", address); err == nil {
-		_ = conn.Close() // it was only looked at
+		_ = conn.Close() // probe connection
 	}
 	if len(chain) == 0 {
-		return // the listener's own finding says why
+		return // the listener check reports the cause
 	}
 	var roots *x509.CertPool
 	if given.TLS != nil {
@@ -63,7 +64,7 @@ func (v *visit) lookAtChain(ctx context.Context, l broker.Listener, address stri
 	v.note(is, "listener "+l.Name+", certificate", mend, "%s", says)
 }
 
-// showsCertificate says whether a listener has a certificate that clients may check.
+// hasCertificate reports whether a listener presents a certificate that clients may verify.
 func (v *visit) showsCertificate(l broker.Listener) bool {
 	switch l.Protocol {
 	case broker.Controller:
@@ -74,34 +75,35 @@ func (v *visit) showsCertificate(l broker.Listener) bool {
 	return l.TLS
 }
 
-// judgeChain says what clients will complain about first, in their own words. Roots are nil for the system's.
+// evaluateChain returns the first problem that clients would report, quoting their error messages. Nil roots means the
+// system's CAs.
 func judgeChain(chain []*x509.Certificate, host string, roots *x509.CertPool, now time.Time) (is verdict, says, mend string) {
 	between := x509.NewCertPool()
 	for _, c := range chain {
 		between.AddCert(c)
 		if now.Before(c.NotBefore) || now.After(c.NotAfter) {
-			return wrong, fmt.Sprintf(`%s is valid from %s to %s; clients say "validity check failed" or "certificate verify failed"`, c.Subject,
-				c.NotBefore.UTC().Format(time.DateTime), c.NotAfter.UTC().Format(time.DateTime)), "replace the certificate; the node takes the new one without a restart"
+			return wrong, fmt.Sprintf(`%s is valid from %s to %s; clients report "validity check failed" or "certificate verify failed"`, c.Subject,
+				c.NotBefore.UTC().Format(time.DateTime), c.NotAfter.UTC().Format(time.DateTime)), "replace the certificate; the node reloads it without a restart"
 		}
 	}
 	if err := chain[0].VerifyHostname(host); err != nil {
-		return dubious, fmt.Sprintf(`clients that check it refuse it: %v; Java's say "No subject alternative names"`, err),
-			"issue one with that host as its subjectAltName, or tell clients another host (advertised.listeners)"
+		return dubious, fmt.Sprintf(`hostname verification fails: %v; Java clients report "No subject alternative names"`, err),
+			"issue a certificate with that host as a subjectAltName, or advertise another host (advertised.listeners)"
 	}
 	const complaint = `"PKIX path building failed" or "certificate verify failed"`
 	issuer := chain[len(chain)-1].Issuer
 	switch _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: now}); {
 	case err == nil:
-		return well, "it is trusted and for " + host, ""
+		return well, "trusted and valid for " + host, ""
 	case roots == nil:
-		return well, fmt.Sprintf("it is for %s; clients have to trust %s, or they say %s (--tls-ca checks that)", host, issuer, complaint), ""
+		return well, fmt.Sprintf("valid for %s; clients must trust %s, or they report %s (verify with --tls-ca)", host, issuer, complaint), ""
 	default:
-		return dubious, fmt.Sprintf("clients with the authorities of --tls-ca say %s: %v", complaint, err),
-			fmt.Sprintf("give clients the certificate of %s, or add it to the node's file if it is an intermediate one", issuer)
+		return dubious, fmt.Sprintf("clients that use the CAs of --tls-ca report %s: %v", complaint, err),
+			fmt.Sprintf("give clients the certificate of %s, or add it to the node's certificate file if it is an intermediate CA", issuer)
 	}
 }
 
-// lookAtCertificate looks at what the node shows others, where connections are secured.
+// checkCertificate checks the expiry of the node's certificate, if it has one.
 func (v *visit) lookAtCertificate(values map[string]float64) {
 	end, known := values["duolog_certificate_end_timestamp_seconds"]
 	if !known {
@@ -109,11 +111,11 @@ func (v *visit) lookAtCertificate(values map[string]float64) {
 	}
 	const soon = 30 * 24 * time.Hour
 	ends := time.Unix(int64(end), 0)
-	says := "what it shows others ends on " + ends.UTC().Format(time.DateOnly)
-	const mend = "replace the file that ssl.keystore.location or tls.server.certPath names; the node takes the new one without a restart"
+	says := "the node's certificate is valid until " + ends.UTC().Format(time.DateOnly)
+	const mend = "replace the file named by ssl.keystore.location or tls.server.certPath; the node reloads it without a restart"
 	switch left := time.Until(ends); {
 	case left <= 0:
-		v.note(wrong, "certificate", mend, "%s; other nodes refuse it, and clients that check it", says)
+		v.note(wrong, "certificate", mend, "%s; other nodes and verifying clients reject it", says)
 	case left < soon:
 		v.note(dubious, "certificate", mend, "%s", says)
 	default:

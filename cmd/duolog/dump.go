@@ -25,7 +25,7 @@ type field struct {
 	value any
 }
 
-// printer writes lines: as text, "what a=1 b=2", or as one JSON object each. It remembers the first error.
+// printer writes lines as text ("kind a=1 b=2") or as one JSON object each. It keeps the first write error.
 type printer struct {
 	w    writer
 	json bool
@@ -34,7 +34,7 @@ type printer struct {
 
 func newPrinter(w writer, output string) *printer { return &printer{w: w, json: output == "json"} }
 
-// line writes one line. Indentation of what is for readers of text only.
+// line writes one line. Leading spaces in kind appear only in text output.
 func (p *printer) line(what string, fields ...field) {
 	var b bytes.Buffer
 	if p.json {
@@ -62,12 +62,12 @@ func (p *printer) line(what string, fields ...field) {
 func (p *printer) value(b *bytes.Buffer, v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
-		text, _ = json.Marshal(fmt.Sprint(v)) // a string can always be written
+		text, _ = json.Marshal(fmt.Sprint(v)) // marshaling a string cannot fail
 	}
 	b.Write(text)
 }
 
-// dumper shows logs.
+// dumper implements duolog log dump.
 type dumper struct {
 	*logs
 	out        *printer
@@ -78,17 +78,17 @@ type dumper struct {
 	index      bool
 }
 
-// errEnough ends an inspection early.
-var errEnough = errors.New("shown as far as asked")
+// errStopDump stops an inspection early.
+var errEnough = errors.New("dump stopped")
 
-// log shows one log, or its newest checkpoint.
+// log prints one log, or its newest checkpoint.
 func (d *dumper) log(name string) error {
 	dir := path.Join(d.dataDir, name)
 	switch {
 	case d.checkpoint:
 		return d.checkpointOf(name, dir)
 	case d.index && name == metadataLog:
-		return nil // it has none
+		return nil // the metadata log has no index
 	case d.index:
 		return d.indexOf(name, dir)
 	}
@@ -132,7 +132,7 @@ func (d *dumper) segment(file string, h raftlog.SegmentHeader) {
 		field{"crc", hex32(h.HeadCRC)})
 }
 
-// packed shows what a pack has of an entry.
+// packed prints an entry stored in a pack.
 func (d *dumper) packed(name string, e *raftlog.Entry) error {
 	if d.out.err != nil {
 		return errEnough
@@ -180,7 +180,7 @@ func (d *dumper) frame(name string, f raftlog.InspectedFrame) error {
 	return nil
 }
 
-// command shows one command of an entry, in the words of the machine that the log belongs to.
+// command prints one command of an entry, decoded for the log's state machine.
 func (d *dumper) command(name string, c *raftlog.Applied) {
 	data := append(append([]byte(nil), c.Head...), c.Body...)
 	secret := name == metadataLog && controller.Kind(c.Kind) == controller.KindAlterUsers
@@ -196,7 +196,7 @@ func (d *dumper) command(name string, c *raftlog.Applied) {
 
 func (d *dumper) metadataCommand(c *raftlog.Applied) {
 	fields := []field{{"kind", c.Kind}, {"version", c.Version}, {"bytes", len(c.Body)}}
-	cmd, err := controller.DecodeCommand(c.Kind, c.Version, c.Body) // the head is a mark of the node that has proposed it
+	cmd, err := controller.DecodeCommand(c.Kind, c.Version, c.Body) // the head only identifies the proposing node
 	if err != nil {
 		d.out.line("    command", append(fields, field{"error", err.Error()})...)
 		return
@@ -205,17 +205,17 @@ func (d *dumper) metadataCommand(c *raftlog.Applied) {
 	d.out.line("    "+name, append(fields, field{"command", readable(cmd)})...)
 }
 
-// idBytes is how an id comes out of %v: sixteen numbers in brackets.
+// idBytes matches a UUID formatted with %v: sixteen numbers in brackets.
 var idBytes = regexp.MustCompile(`\[(?:\d+ ){15}\d+\]`)
 
-// readable writes a command with all its fields, ids as Kafka spells them.
+// readable formats a command with all its fields, and UUIDs in Kafka's notation.
 func readable(cmd controller.Command) string {
 	return idBytes.ReplaceAllStringFunc(fmt.Sprintf("%+v", cmd), func(numbers string) string {
 		var id image.UUID
 		for i, n := range strings.Fields(strings.Trim(numbers, "[]")) {
 			b, err := strconv.ParseUint(n, 10, 8)
 			if err != nil {
-				return numbers // sixteen numbers that are no bytes
+				return numbers // not a byte array
 			}
 			id[i] = byte(b)
 		}
@@ -232,7 +232,7 @@ func (d *dumper) shardCommand(c *raftlog.Applied) {
 	d.described(2, described)
 }
 
-// described writes what the engine says of bytes of its own, parts indented below.
+// described prints a decoded engine structure, with its parts indented below it.
 func (d *dumper) described(depth int, what rocketcore.Description) {
 	var fields []field
 	for _, f := range what.Fields {
@@ -244,7 +244,7 @@ func (d *dumper) described(depth int, what rocketcore.Description) {
 	}
 }
 
-// indexOf shows the index files of a shard.
+// indexOf prints the index files of a shard.
 func (d *dumper) indexOf(name, dir string) error {
 	d.out.line("index of " + name)
 	return rocketcore.InspectIndex(d.fs, dir, func(what rocketcore.Description) error {
@@ -253,7 +253,7 @@ func (d *dumper) indexOf(name, dir string) error {
 	})
 }
 
-// checkpointOf shows the records of the newest checkpoint.
+// checkpointOf prints the records of the newest checkpoint.
 func (d *dumper) checkpointOf(name, dir string) error {
 	d.out.line("checkpoint of " + name)
 	index, err := raftlog.InspectCheckpoint(d.fs, dir, func(key, value []byte) error {
@@ -263,7 +263,7 @@ func (d *dumper) checkpointOf(name, dir string) error {
 				return d.out.err
 			}
 			if len(key) > 0 && image.Kind(key[0]) == image.KindUser {
-				value = nil // what is kept of passwords, in a form that this version does not know
+				value = nil // hide credentials in an unknown format
 			}
 		} else if described, err := rocketcore.DescribeRecord(key, value); err == nil {
 			d.described(1, described)
@@ -279,7 +279,7 @@ func (d *dumper) checkpointOf(name, dir string) error {
 	return d.out.err
 }
 
-// clock writes milliseconds since 1970 as a reader's time; 0 stays 0.
+// clock formats a Unix time in milliseconds; 0 is printed as 0.
 func clock(ms int64) string {
 	if ms == 0 {
 		return "0"

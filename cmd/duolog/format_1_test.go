@@ -24,9 +24,10 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestFormat1 opens the data directory of a released version: records of both protocols with several segments, checkpoints and a purge, a deleted topic,
-// committed offsets, queue locks, a delayed message that was recalled and one that has fallen due since, transactional messages that were committed,
-// rolled back and left open, a paused group, a changed setting. testdata/format-1.txt is what the node that wrote all this said of it before it ended.
+// TestFormat1 opens a data directory written by a pre-release build. It contains records of both protocols in several
+// segments, checkpoints, a purge, a deleted topic, committed offsets, queue locks, a recalled delayed message and one
+// that is now due, committed, rolled-back and open transactional messages, a paused group and a changed setting.
+// testdata/format-1.txt is the content that the original node served before it stopped.
 func TestFormat1(t *testing.T) {
 	dir := t.TempDir()
 	unpack(t, "testdata/format-1.tar.gz", dir)
@@ -52,7 +53,7 @@ func TestFormat1(t *testing.T) {
 	}
 }
 
-// unpack writes the files of an archive into a directory.
+// unpack extracts an archive into a directory.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
 	file, err := os.Open(archive)
@@ -79,7 +80,7 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// awaitKey returns when a topic has a record with a key.
+// awaitKey waits until a topic has a record with a key.
 func awaitKey(t *testing.T, address, topic, key string) {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -94,7 +95,8 @@ func awaitKey(t *testing.T, address, topic, key string) {
 	}
 }
 
-// contents writes down what clients of both protocols read from a node: all but late-2, which may have been delivered or not.
+// contents dumps the data that clients of both protocols read from a node, except late-2, which may not have been
+// delivered yet.
 func contents(t *testing.T, kafka, rocketMQ string) string {
 	t.Helper()
 	ctx := t.Context()

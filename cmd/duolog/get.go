@@ -17,23 +17,23 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// reading is what the verbs that read messages share.
+// readFlags holds the connection settings of commands that read messages.
 type reading struct{ dial }
 
 func (d *reading) flags(cmd *cobra.Command) {
 	d.addSecurity(cmd.Flags())
-	cmd.Flags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9876", "address of any node, RocketMQ's or Kafka's, or several: a:9092,b:9092")
+	cmd.Flags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9876", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")
 }
 
-// open connects for a verb, which may run for any time.
+// open connects with a timeout that does not apply to the command itself.
 func (d *reading) open(cmd *cobra.Command) (*client.Client, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
 	return d.connectRocketMQ(ctx)
 }
 
-// getting says which messages to get.
+// getFlags selects the messages for duolog get.
 type getting struct {
 	reading
 	key, id string
@@ -49,11 +49,9 @@ type getting struct {
 func newGet() *cobra.Command {
 	g := &getting{}
 	cmd := &cobra.Command{
-		Use:   "get [TOPIC]",
-		Short: "Show messages by key, id, offset or time",
-		Long: "Show messages of either protocol, the latest first. --key finds RocketMQ messages by one of their KEYS or their unique id,\n" +
-			"and Kafka records by their key or a KEYS header. --id takes a unique id, or an offset message id, which needs no topic.\n" +
-			"Exit status 1 means that there is no such message.",
+		Use:     "get [TOPIC]",
+		Short:   "Show messages by key, id, offset or time",
+		Long:    "Show messages of either protocol, newest first. --key finds RocketMQ messages by one of their KEYS or their unique id,\nand Kafka records by their key or a KEYS header. --id takes a unique id, or an offset message id, which needs no topic.\nExit status 1 means that no message was found.",
 		Example: "  duolog get orders --key order-42\n  duolog get orders --id 7F0000010A2B18B4AAC2\n  duolog get orders --offset 42 --partition 1 -o json\n  duolog get orders --time 2h",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -65,7 +63,7 @@ func newGet() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer func() { _ = c.Close() }() // it only read
+			defer func() { _ = c.Close() }() // read-only
 			ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 			defer cancel()
 			found, err := g.find(ctx, c, topic)
@@ -76,21 +74,21 @@ func newGet() *cobra.Command {
 		},
 	}
 	g.flags(cmd)
-	cmd.Flags().StringVar(&g.key, "key", "", "a whole key")
-	cmd.Flags().StringVar(&g.id, "id", "", "a unique id (UNIQ_KEY), or an offset message id of 32 or 56 digits")
-	cmd.Flags().Int64Var(&g.offset, "offset", 0, "an offset in a partition")
-	cmd.Flags().Int32Var(&g.queue, "partition", 0, "the partition of --offset")
-	cmd.Flags().Int32Var(&g.queue, "queue", 0, "the same as --partition: not the number that the queue has on its broker")
+	cmd.Flags().StringVar(&g.key, "key", "", "message key (exact match)")
+	cmd.Flags().StringVar(&g.id, "id", "", "unique id (UNIQ_KEY), or offset message id of 32 or 56 digits")
+	cmd.Flags().Int64Var(&g.offset, "offset", 0, "offset in a partition")
+	cmd.Flags().Int32Var(&g.queue, "partition", 0, "partition for --offset")
+	cmd.Flags().Int32Var(&g.queue, "queue", 0, "alias of --partition, not the broker-local queue id (see --broker)")
 	cmd.MarkFlagsMutuallyExclusive("partition", "queue")
 	cmd.Flags().StringVar(&g.broker, "broker", "", brokerUsage)
-	cmd.Flags().IntVar(&g.limit, "limit", 10, "how many messages at most, 64 for each broker")
-	cmd.Flags().StringVar(&g.time, "time", "", "the first messages that were stored at or after this time: RFC 3339, or how long ago, as in 2h")
-	cmd.Flags().StringVar(&g.begin, "begin", "", "stored at or after this time: RFC 3339, or how long ago, as in 2h")
-	cmd.Flags().StringVar(&g.end, "end", "", "stored at or before this time")
+	cmd.Flags().IntVar(&g.limit, "limit", 10, "maximum number of messages; at most 64 per broker")
+	cmd.Flags().StringVar(&g.time, "time", "", "show the first messages stored at or after this time: RFC 3339, or a duration ago such as 2h")
+	cmd.Flags().StringVar(&g.begin, "begin", "", "only messages stored at or after this time: RFC 3339, or a duration ago such as 2h")
+	cmd.Flags().StringVar(&g.end, "end", "", "only messages stored at or before this time")
 	return cmd
 }
 
-// check says what is wrong with a command line.
+// check validates the command line.
 func (g *getting) check(cmd *cobra.Command, topic string) error {
 	given := 0
 	for _, name := range []string{"key", "id", "offset", "time"} {
@@ -101,15 +99,15 @@ func (g *getting) check(cmd *cobra.Command, topic string) error {
 	_, _, notOffsetID := remoting.ParseOffsetMessageID(g.id)
 	switch {
 	case given != 1:
-		return fmt.Errorf("%w: one of --key, --id, --offset and --time says which messages to get; %d of them are given", errUsage, given)
+		return fmt.Errorf("%w: specify exactly one of --key, --id, --offset and --time; got %d", errUsage, given)
 	case topic == "" && (g.id == "" || notOffsetID != nil):
-		return fmt.Errorf("%w: which topic? duolog get TOPIC …; only an offset message id (32 or 56 hexadecimal digits) needs none", errUsage)
+		return fmt.Errorf("%w: a topic is required (duolog get TOPIC …), except with an offset message id (32 or 56 hexadecimal digits)", errUsage)
 	case (cmd.Flags().Changed("queue") || cmd.Flags().Changed("partition")) && !cmd.Flags().Changed("offset"):
-		return fmt.Errorf("%w: --queue belongs to --offset, and so does --partition", errUsage)
+		return fmt.Errorf("%w: --queue and --partition require --offset", errUsage)
 	case g.limit < 1:
 		return fmt.Errorf("%w: --limit is %d, must be positive", errUsage, g.limit)
 	case cmd.Flags().Changed("offset") && g.offset < 0:
-		return fmt.Errorf("%w: --offset is %d, offsets begin at 0", errUsage, g.offset)
+		return fmt.Errorf("%w: --offset is %d, must not be negative", errUsage, g.offset)
 	}
 	for _, m := range []struct {
 		flag, text string
@@ -123,7 +121,7 @@ func (g *getting) check(cmd *cobra.Command, topic string) error {
 	return nil
 }
 
-// moment reads a time, or how long ago it was.
+// parseTimeFlag parses an RFC 3339 time or a duration before now.
 func moment(flag, text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -133,7 +131,7 @@ func moment(flag, text string, now time.Time) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return t, fmt.Errorf("%w: --%s is %q, neither a time as 2026-01-31T09:00:00Z nor how long ago, as 90m", errUsage, flag, text)
+		return t, fmt.Errorf("%w: invalid --%s %q; use a time such as 2026-01-31T09:00:00Z or a duration such as 90m", errUsage, flag, text)
 	}
 	return t, nil
 }
@@ -148,15 +146,15 @@ func (g *getting) find(ctx context.Context, c *client.Client, topic string) ([]c
 	case g.time != "":
 		page, err := admin.Read(ctx, c, topic, admin.ReadOptions{Time: g.timeAt, Limit: g.limit})
 		if err == nil && len(page.Messages) == 0 {
-			err = fmt.Errorf("topic %q has no message that was stored at %s or later", topic, timestamp(g.timeAt.UTC()))
+			err = fmt.Errorf("topic %q has no message stored at or after %s", topic, timestamp(g.timeAt.UTC()))
 		}
 		return page.Messages, err
 	}
 	return admin.FindByOffset(ctx, c, topic, g.queue, g.broker, g.offset)
 }
 
-// brokerUsage is what --broker does, for those who come with the numbers of RocketMQ's tools.
-const brokerUsage = "take --queue for the number that RocketMQ has for the queue on this broker"
+// brokerUsage is the help of --broker, for users who have queue ids from RocketMQ's tools.
+const brokerUsage = "interpret --queue as the RocketMQ queue id on this broker"
 
 // writeMessages writes each message as a line, its properties and its body.
 func writeMessages(w writer, found []client.Message) error {
@@ -167,7 +165,7 @@ func writeMessages(w writer, found []client.Message) error {
 		}
 		fmt.Fprintf(w, "  id %s\n", m.OffsetID)
 		if m.Partition != m.QueueID {
-			fmt.Fprintf(w, "  to RocketMQ it is queue %d of %s\n", m.QueueID, cmp.Or(m.Broker, "its broker"))
+			fmt.Fprintf(w, "  RocketMQ queue %d of %s\n", m.QueueID, cmp.Or(m.Broker, "its broker"))
 		}
 		for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
 			fmt.Fprintf(w, "  %s = %s\n", text.Printable(name), text.Printable(m.Properties[name]))

@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// bothWorlds is a node with a topic that both kinds of clients have written to.
+// mixedTopicNode starts a node with a topic that has records from both protocols.
 func bothWorlds(t *testing.T) (v verbs, sent []sentMessage, write func(value string)) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	verbs{t, n.addresses["PLAINTEXT"]}.ok("topic", "create", "orders", "--partitions", "2")
@@ -39,10 +39,10 @@ func bothWorlds(t *testing.T) (v verbs, sent []sentMessage, write func(value str
 	return verbs{t, n.addresses["NAMESRV"]}, sent, write
 }
 
-// sentMessage has the two ids of a message.
+// sentMessage holds the two ids of a message.
 type sentMessage struct{ MsgID, OffsetMsgID string }
 
-// sendRocketMQ sends a message by hand: the clients leave goroutines behind.
+// sendRocketMQ sends a raw request, because the client libraries leak goroutines.
 func sendRocketMQ(t *testing.T, address, body, properties string) sentMessage {
 	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "pg").Field("b", "orders").Field("c", "TBW102").Field("d", "4").
 		Field("e", "0").Field("f", "0").Field("g", "1700000000000").Field("h", "0").Field("i", properties).Field("j", "0").
@@ -127,7 +127,7 @@ func TestGetAsksSomethingElse(t *testing.T) {
 	verbs{t, other}.fails(1, "as a RocketMQ broker does", "get", "orders", "--key", "a")
 }
 
-// follower is a standard output that tells of each line.
+// follower is a writer that sends each line to a channel.
 type follower struct {
 	lines chan string
 	rest  bytes.Buffer

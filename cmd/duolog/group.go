@@ -21,10 +21,10 @@ import (
 func newGroup() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "List, describe, reset, pause and delete groups of consumers",
-		Long: `List, describe, reset, pause and delete groups of consumers.
+		Short: "List, describe, reset, pause and delete consumer groups",
+		Long: `List, describe, reset, pause and delete consumer groups.
 
-A group is one for both protocols: its offsets are what Kafka's consumers of that name and RocketMQ's go by.`,
+Groups are shared by both protocols: Kafka and RocketMQ consumers with the same group name use the same offsets.`,
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.groups())
@@ -65,9 +65,9 @@ func (d *dial) groups() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&lag, "lag", false, "show how many members each group has, and how late it is; this asks about one after the other")
+	cmd.Flags().BoolVar(&lag, "lag", false, "show each group's member count and lag; describes the groups one by one")
 	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in this state: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling")
-	cmd.Flags().StringSliceVar(&protocols, "protocol", nil, "only groups of this protocol of Kafka's: classic, consumer (KIP-848) or share (KIP-932)")
+	cmd.Flags().StringSliceVar(&protocols, "protocol", nil, "only groups with this Kafka protocol: classic, consumer (KIP-848) or share (KIP-932)")
 	return cmd
 }
 
@@ -77,7 +77,7 @@ func (d *dial) groupsWithLag(cmd *cobra.Command, ctx context.Context, c *admin.C
 	for _, g := range groups {
 		described, err := c.DescribeGroup(ctx, g.Name)
 		if errors.Is(err, kerr.GroupIDNotFound) {
-			continue // deleted since
+			continue // deleted since the listing
 		}
 		if err != nil {
 			return fmt.Errorf("group %q: %w", g.Name, err)
@@ -97,7 +97,7 @@ func groupTable(w writer) *table {
 	return newTable(w, "GROUP", "KIND", "STATE", "MEMBERS", "LAG", "LATE")
 }
 
-// addGroup sums up how far a group is.
+// addGroup adds a row with a group's total lag and maximum time lag.
 func addGroup(t *table, g *admin.GroupDescription) {
 	lag, late := int64(0), int64(0)
 	for _, p := range g.Offsets {
@@ -106,7 +106,7 @@ func addGroup(t *table, g *admin.GroupDescription) {
 	t.row(g.Name, kind(g.Group), g.State, len(g.Members), lag, lateness(late))
 }
 
-// kind is a group's kind as people read it.
+// kind formats a group's kind for a table.
 func kind(g admin.Group) string {
 	if g.Kind == "" {
 		return "-"
@@ -118,14 +118,16 @@ func (d *dial) describeGroup() *cobra.Command {
 	return &cobra.Command{
 		Use:     "describe NAME",
 		Example: "  duolog group describe billing -o json",
-		Short:   "Show how far a group is in each partition, and who is in it",
-		Long: `Show how far a group is in each partition, and who is in it.
+		Short:   "Show a group's offsets, lag and members",
+		Long: `Show a group's offsets, lag and members.
 
-LAG is how many records it has yet to read, and LATE how old the first of them is. Where nothing is committed, LAG counts from where
-the group would begin: RocketMQ's consumers tell that, and Kafka's are taken to begin with the first record.
+LAG is the number of unconsumed records, and LATE is the age of the oldest one. Without a committed offset, LAG counts
+from the group's start position: RocketMQ consumers report it, and Kafka consumers are assumed to start at the
+first record.
 
-MEMBER is who reads a partition. RocketMQ's consumers share partitions out by themselves, and tell that only where they consume in order.`,
-		Args: exactly("a group's name"),
+MEMBER is the partition's consumer. RocketMQ consumers assign partitions on the client side, so their assignment is
+known only for orderly consumption.`,
+		Args: exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				shown, err := c.GroupStatus(ctx, d.connectRocketMQ, args[0])
@@ -162,13 +164,13 @@ func writeGroup(w writer, g *admin.GroupDescription) error {
 			return err
 		}
 		if uncommitted {
-			fmt.Fprintln(w, "where nothing is committed (-), LAG counts from where the group would begin; of Kafka's consumers that is taken to be the first record")
+			fmt.Fprintln(w, "without a committed offset (-), LAG counts from the group's start position; Kafka consumers are assumed to start at the first record")
 		}
 	}
 	return writeMembers(w, g.Members)
 }
 
-// orNone is an offset, or a dash where there is none.
+// orNone formats an offset, or a dash if it is negative.
 func orNone(offset int64) string {
 	if offset < 0 {
 		return "-"
@@ -176,7 +178,7 @@ func orNone(offset int64) string {
 	return strconv.FormatInt(offset, 10)
 }
 
-// lateness writes how old the first record is that is still to be read.
+// lateness formats a time lag.
 func lateness(ms int64) string {
 	d := time.Duration(ms) * time.Millisecond
 	if d < time.Second {
@@ -185,7 +187,7 @@ func lateness(ms int64) string {
 	return d.Round(time.Second).String()
 }
 
-// readers are the members that partitions are assigned to, by topic and number.
+// readers returns the assigned member by topic and partition.
 func readers(g *admin.GroupDescription) map[string]map[int32]string {
 	by := map[string]map[int32]string{}
 	for _, m := range g.Members {
@@ -208,7 +210,7 @@ func writeMembers(w writer, members []admin.Member) error {
 	table := newTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
 	for _, m := range members {
 		has := partitions(m.Assigned)
-		if m.Target != nil { // it is on the way there
+		if m.Target != nil { // the assignment is being reconciled
 			has += " → " + partitions(m.Target)
 		}
 		table.row(m.ID, m.Client, strings.TrimPrefix(m.Host, "/"), whole(has))
@@ -216,7 +218,7 @@ func writeMembers(w writer, members []admin.Member) error {
 	return table.flush()
 }
 
-// partitions writes topics with their partitions: audit:3 orders:0,1.
+// partitions formats topics with their partitions: audit:3 orders:0,1.
 func partitions(assigned map[string][]int32) string {
 	var texts []string
 	for _, topic := range slices.Sorted(maps.Keys(assigned)) {
@@ -232,8 +234,8 @@ func (d *dial) groupMembers() *cobra.Command {
 	return &cobra.Command{
 		Use:     "members NAME",
 		Example: "  duolog group members billing",
-		Short:   "Show who is in a group",
-		Args:    exactly("a group's name"),
+		Short:   "Show a group's members",
+		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				g, err := c.DescribeGroup(ctx, args[0])
@@ -256,8 +258,8 @@ func (d *dial) deleteGroup() *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete NAME",
 		Example: "  duolog group delete billing",
-		Short:   "Delete a group without members, and its offsets",
-		Args:    exactly("a group's name"),
+		Short:   "Delete an empty group and its offsets",
+		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.DeleteGroup(ctx, args[0]); err != nil {
@@ -269,7 +271,7 @@ func (d *dial) deleteGroup() *cobra.Command {
 	}
 }
 
-// explainGroup gives an unknown group its name and the nearest one that exists.
+// explainGroup adds the group name to an error and, for an unknown group, suggests the closest existing name.
 func explainGroup(ctx context.Context, c *admin.Client, name string, err error) error {
 	if !errors.Is(err, kerr.GroupIDNotFound) {
 		return fmt.Errorf("group %q: %w", name, err)

@@ -15,11 +15,11 @@ func (d *dial) groupConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "config NAME [KEY…]",
 		Example: "  duolog group config billing --all",
-		Short:   "Show a group's configs: retries, back-off, whether it may consume",
-		Long: `Show a group's configs: those that RocketMQ's consumers go by, as their retries.
+		Short:   "Show a group's configs, such as retries and backoff",
+		Long: `Show a group's configs, such as the retry policy of RocketMQ consumers.
 
-Without keys those are shown that are no defaults; --all shows every config.`,
-		Args: atLeast("a group's name"),
+Without keys, only non-default configs are shown; --all shows every config.`,
+		Args: atLeast("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.GroupConfigs(ctx, args[0], args[1:]...)
@@ -30,7 +30,7 @@ Without keys those are shown that are no defaults; --all shows every config.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "defaults too")
+	cmd.Flags().BoolVar(&all, "all", false, "include defaults")
 	return cmd
 }
 
@@ -40,7 +40,7 @@ func (d *dial) alterGroup() *cobra.Command {
 		Use:     "alter NAME",
 		Example: "  duolog group alter billing --config retry.max=3 --delete-config retry.policy",
 		Short:   "Change a group's configs",
-		Args:    exactly("a group's name"),
+		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			configs, err := keyValues(set)
 			if err != nil {
@@ -48,7 +48,7 @@ func (d *dial) alterGroup() *cobra.Command {
 			}
 			changes := admin.Changes(configs, unset)
 			if len(changes) == 0 {
-				return fmt.Errorf("%w: nothing is to be changed; give --config or --delete-config", errUsage)
+				return fmt.Errorf("%w: no changes; specify --config or --delete-config", errUsage)
 			}
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.AlterGroup(ctx, args[0], changes...); err != nil {
@@ -56,14 +56,14 @@ func (d *dial) alterGroup() *cobra.Command {
 				}
 				configs, err := c.GroupConfigs(ctx, args[0])
 				if err != nil {
-					return fmt.Errorf("group %q was changed, but: %w", args[0], err)
+					return fmt.Errorf("group %q was changed, but cannot be described: %w", args[0], err)
 				}
 				return d.printConfigs(cmd.OutOrStdout(), configs, false)
 			})
 		},
 	}
-	cmd.Flags().StringArrayVar(&set, "config", nil, "KEY=VALUE, may be repeated")
-	cmd.Flags().StringArrayVar(&unset, "delete-config", nil, "KEY that goes back to the default, may be repeated")
+	cmd.Flags().StringArrayVar(&set, "config", nil, "config to set as KEY=VALUE; can be repeated")
+	cmd.Flags().StringArrayVar(&unset, "delete-config", nil, "config to reset to its default; can be repeated")
 	return cmd
 }
 
@@ -71,11 +71,12 @@ func (d *dial) pauseGroup() *cobra.Command {
 	return &cobra.Command{
 		Use:     "pause NAME",
 		Example: "  duolog group pause billing",
-		Short:   "Give a group of RocketMQ consumers no messages until it is resumed",
-		Long: `Give a group of RocketMQ consumers no messages until it is resumed. Its members stay connected, its offsets stay, and its lag grows.
+		Short:   "Pause delivery to a RocketMQ consumer group",
+		Long: `Pause delivery to a RocketMQ consumer group until it is resumed. Members stay connected, offsets are kept, and lag
+grows.
 
-Kafka's consumers fetch without saying for which group, so a group that has such members can't be paused.`,
-		Args: exactly("a group's name"),
+A group with Kafka consumers cannot be paused, because Kafka fetch requests do not identify the group.`,
+		Args: exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.PauseGroup(ctx, args[0]); err != nil {
@@ -91,8 +92,8 @@ func (d *dial) resumeGroup() *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume NAME",
 		Example: "  duolog group resume billing",
-		Short:   "Let a paused group go on where it was",
-		Args:    exactly("a group's name"),
+		Short:   "Resume delivery to a paused group",
+		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.ResumeGroup(ctx, args[0]); err != nil {

@@ -10,8 +10,8 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestGroupIsPaused looks whether RocketMQ's consumers get nothing while their group is paused, and whether a group of Kafka's
-// is left alone.
+// TestGroupIsPaused checks that RocketMQ consumers receive nothing while their group is paused, and that a Kafka group
+// cannot be paused.
 func TestGroupIsPaused(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--group-initial-rebalance-delay-ms", "0")
 	v := verbs{t, n.addresses["PLAINTEXT"]}
@@ -19,7 +19,7 @@ func TestGroupIsPaused(t *testing.T) {
 	v.ok("group", "reset", "billing", "--to-latest", "--topic", "orders")
 	c, err := rocketclient.Dial(t.Context(), n.addresses["ROCKETMQ"])
 	must.OK(t, err)
-	defer func() { _ = c.Close() }() // every answer has arrived
+	defer func() { _ = c.Close() }() // all responses have been read
 	pull := func() *rocketclient.Refused {
 		t.Helper()
 		_, err := c.Ask(t.Context(), remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").
@@ -58,7 +58,7 @@ func TestGroupIsPaused(t *testing.T) {
 	member.Close()
 }
 
-// TestVerbsTakeEitherAddress gives verbs of one protocol the address of the other.
+// TestCommandsAcceptEitherAddress runs commands of one protocol against the address of the other.
 func TestVerbsTakeEitherAddress(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	for _, name := range []string{"PLAINTEXT", "ROCKETMQ", "NAMESRV"} {

@@ -21,12 +21,12 @@ func writeLent(w writer, lent []remoting.LentQueue, now time.Time) error {
 	if err := writeHolders(w, lent, now); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(w, "OUT are messages that consumers have got and not acknowledged. WAITING of them are for whoever asks next. FIRST is the offset of the "+
-		"first, which was DELIVERED so often, last so long AGO")
+	_, err := fmt.Fprintln(w, "OUT: messages delivered but not acknowledged. WAITING: those of them available for redelivery. FIRST: the first such offset. DELIVERED: its delivery count. AGO: time since its last delivery")
 	return err
 }
 
-// writeHolders shows who has the messages. A node does not know to whom an earlier leader has delivered.
+// writeHolders prints the members that hold in-flight messages. Holders of messages delivered by a previous leader are
+// unknown.
 func writeHolders(w writer, lent []remoting.LentQueue, now time.Time) error {
 	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "OUT", "FIRST", "MOST DELIVERED", "LONGEST"), 0
 	for _, q := range lent {

@@ -10,7 +10,7 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestPoppedMessagesAreShown: a group is described with what its consumers have popped and not acknowledged.
+// TestPoppedMessagesAreShown checks that group describe shows messages that are popped but not acknowledged.
 func TestPoppedMessagesAreShown(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}

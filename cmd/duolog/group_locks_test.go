@@ -10,7 +10,7 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestGroupLocksAreShown: a RocketMQ consumer that consumes in order is described with the partitions that it has locked.
+// TestGroupLocksAreShown checks that group describe shows the partitions locked by an orderly RocketMQ consumer.
 func TestGroupLocksAreShown(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}

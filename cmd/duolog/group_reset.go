@@ -12,13 +12,13 @@ import (
 	"github.com/duolog/duolog/admin"
 )
 
-// reset says where a group's offsets are to go, in one of five ways.
+// reset holds the flags of duolog group reset, which select one of five reset strategies.
 type reset struct {
 	earliest, latest  bool
 	offset, shift     int64
 	byOffset, byShift bool
 	time              string
-	stored            bool // time is that at which records were stored, not their own
+	stored            bool // time is the store time, not the record timestamp
 
 	topics   []string
 	onlyShow bool
@@ -28,14 +28,14 @@ func (d *dial) resetGroup() *cobra.Command {
 	var to reset
 	cmd := &cobra.Command{
 		Use:   "reset NAME",
-		Short: "Move the offsets of a group without members",
-		Long: `Move the offsets of a group without members, in the topics that are named, or in those where it has any.
+		Short: "Reset the offsets of an empty group",
+		Long: `Reset the offsets of a group without members, in the given topics or in all topics with committed offsets.
 
-A topic may come with partitions: orders:0,1. Where an offset would lie outside of a partition, its nearest end is taken.`,
+A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are clamped to the partition's bounds.`,
 		Example: `  duolog group reset billing --to-earliest --topic orders
   duolog group reset billing --to-time 2026-11-25T09:00:00Z --dry-run
   duolog group reset billing --shift -100 --topic orders:0,1`,
-		Args: exactly("a group's name"),
+		Args: exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to.byOffset, to.byShift = cmd.Flags().Changed("to-offset"), cmd.Flags().Changed("shift")
 			r, err := to.parse()
@@ -52,14 +52,14 @@ A topic may come with partitions: orders:0,1. Where an offset would lie outside 
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&to.earliest, "to-earliest", false, "to the first record of each partition")
-	flags.BoolVar(&to.latest, "to-latest", false, "behind the last record of each partition")
-	flags.Int64Var(&to.offset, "to-offset", 0, "to this offset")
-	flags.StringVar(&to.time, "to-time", "", "to the first record at or after this time (2026-11-25T09:00:00Z, or ms since 1970)")
-	flags.BoolVar(&to.stored, "stored", false, "with --to-time: go by when records were stored, as RocketMQ does, not by the times that their producers gave them")
-	flags.Int64Var(&to.shift, "shift", 0, "so many records forward, or back if it is negative")
-	flags.StringArrayVar(&to.topics, "topic", nil, "TOPIC or TOPIC:PARTITION,…, may be repeated")
-	flags.BoolVar(&to.onlyShow, "dry-run", false, "show what would be done, and do nothing")
+	flags.BoolVar(&to.earliest, "to-earliest", false, "reset to the start of each partition")
+	flags.BoolVar(&to.latest, "to-latest", false, "reset to the end of each partition")
+	flags.Int64Var(&to.offset, "to-offset", 0, "reset to this offset")
+	flags.StringVar(&to.time, "to-time", "", "reset to the first record at or after this time (2026-11-25T09:00:00Z, or Unix milliseconds)")
+	flags.BoolVar(&to.stored, "stored", false, "with --to-time: use the store time, as RocketMQ does, instead of the producer's timestamp")
+	flags.Int64Var(&to.shift, "shift", 0, "shift by this many records; negative values move back")
+	flags.StringArrayVar(&to.topics, "topic", nil, "TOPIC or TOPIC:PARTITION,…; can be repeated")
+	flags.BoolVar(&to.onlyShow, "dry-run", false, "show the new offsets without committing them")
 	return cmd
 }
 
@@ -73,13 +73,13 @@ func (r *reset) parse() (to admin.Reset, err error) {
 		}
 	}
 	if ways != 1 {
-		return to, fmt.Errorf("%w: give one of --to-earliest, --to-latest, --to-offset, --to-time, --shift", errUsage)
+		return to, fmt.Errorf("%w: specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time, --shift", errUsage)
 	}
 	if r.byOffset && r.offset < 0 {
-		return to, fmt.Errorf("%w: --to-offset is %d, offsets begin at 0", errUsage, r.offset)
+		return to, fmt.Errorf("%w: --to-offset is %d, must not be negative", errUsage, r.offset)
 	}
 	if r.stored && r.time == "" {
-		return to, fmt.Errorf("%w: --stored belongs to --to-time", errUsage)
+		return to, fmt.Errorf("%w: --stored requires --to-time", errUsage)
 	}
 	if r.time != "" {
 		ms, err := millis(r.time)
@@ -92,19 +92,19 @@ func (r *reset) parse() (to admin.Reset, err error) {
 	return to, err
 }
 
-// millis reads a time.
+// millis parses an RFC 3339 time or Unix milliseconds.
 func millis(text string) (int64, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
 		return n, nil
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil || t.UnixMilli() < 0 {
-		return 0, fmt.Errorf("%w: --to-time %q is neither like 2026-11-25T09:00:00Z nor a number of ms since 1970", errUsage, text)
+		return 0, fmt.Errorf("%w: invalid --to-time %q; use a time such as 2026-11-25T09:00:00Z or Unix milliseconds", errUsage, text)
 	}
 	return t.UnixMilli(), nil
 }
 
-// wantedPartitions reads the values of --topic; no partitions mean all.
+// wantedPartitions parses the values of --topic. An empty partition list means all partitions.
 func wantedPartitions(texts []string) (map[string][]int32, error) {
 	wanted := map[string][]int32{}
 	for _, text := range texts {
@@ -116,7 +116,7 @@ func wantedPartitions(texts []string) (map[string][]int32, error) {
 		for number := range strings.SplitSeq(list, ",") {
 			n, err := strconv.ParseInt(number, 10, 32)
 			if err != nil || n < 0 {
-				return nil, fmt.Errorf("%w: --topic %q: %q is no partition", errUsage, text, number)
+				return nil, fmt.Errorf("%w: --topic %q: invalid partition %q", errUsage, text, number)
 			}
 			wanted[topic] = append(wanted[topic], int32(n))
 		}

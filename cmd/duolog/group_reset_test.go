@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestResetToATimeOfStoring sets groups back to before a message was stored whose sender's clock was years behind.
+// TestResetByStoreTime resets groups to before the store time of a message whose producer's clock was years behind.
 func TestResetToATimeOfStoring(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--shards-per-node", "2")
 	v := verbs{t, n.addresses["PLAINTEXT"]}
@@ -15,7 +15,7 @@ func TestResetToATimeOfStoring(t *testing.T) {
 	sendRocketMQ(t, n.addresses["ROCKETMQ"], "late", "UNIQ_KEY\x017F01\x02")
 	ago := itoa(time.Now().Add(-time.Minute))
 	for _, way := range []struct {
-		passed int // messages that the group would not get
+		passed int // messages that the group would skip
 		args   []string
 	}{
 		{1, []string{"group", "reset", "billing", "--dry-run", "--to-time", ago}},
@@ -24,7 +24,7 @@ func TestResetToATimeOfStoring(t *testing.T) {
 	} {
 		partitions, passed := 0, 0
 		for line := range strings.Lines(v.ok(way.args...)) {
-			if row := strings.Fields(line); row[0] == "orders" { // any of them may have the message
+			if row := strings.Fields(line); row[0] == "orders" { // the message may be in any partition
 				partitions++
 				if row[3] != "0" {
 					passed++

@@ -14,13 +14,13 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// verbs runs client verbs against one node.
+// cliRunner runs client commands against one node.
 type verbs struct {
 	t         *testing.T
 	bootstrap string
 }
 
-// ok runs a verb that must succeed and returns what it printed.
+// ok runs a command that must succeed and returns its output.
 func (v verbs) ok(args ...string) string {
 	v.t.Helper()
 	code, stdout, stderr := command(v.t, append(args, "--bootstrap", v.bootstrap)...)
@@ -30,7 +30,7 @@ func (v verbs) ok(args ...string) string {
 	return stdout
 }
 
-// fails runs a verb that must fail with a code and a sentence that has these words.
+// fails runs a command that must exit with code and an error message that contains words.
 func (v verbs) fails(code int, words string, args ...string) {
 	v.t.Helper()
 	got, stdout, stderr := command(v.t, append(args, "--bootstrap", v.bootstrap)...)
@@ -39,7 +39,7 @@ func (v verbs) fails(code int, words string, args ...string) {
 	}
 }
 
-// fields are the words of a line that begins so.
+// fields returns the first line that starts with begin, with whitespace normalized.
 func fields(text, begin string) string {
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, begin) {
@@ -151,7 +151,7 @@ func TestGroupIsReset(t *testing.T) {
 	v.fails(1, "no partition 7", "group", "reset", "billing", "--to-latest", "--topic", "orders:7")
 	v.fails(1, "name topics", "group", "reset", "nobody", "--to-latest")
 	v.fails(1, `did you mean "billing"`, "group", "describe", "biling")
-	// A group that is not there yet is made by its offsets.
+	// Resetting offsets creates a group that does not exist.
 	v.ok("group", "reset", "fresh", "--to-latest", "--topic", "orders:1")
 	if got := strings.Join(strings.Fields(v.ok("group", "describe", "fresh")), " "); !strings.Contains(got, "orders 1 5 5 0 0s -") {
 		t.Errorf("describe: %q", got)
@@ -171,8 +171,7 @@ func TestGroupIsReset(t *testing.T) {
 	v.fails(1, "does not exist; there are 0 groups", "group", "delete", "billing")
 }
 
-// consumeAs writes so many records, half of them to each of a topic's two partitions, and reads them as a group, whose
-// member it returns.
+// consumeAs produces records evenly to a topic's two partitions, consumes them in a group and returns the consumer.
 func consumeAs(t *testing.T, bootstrap, group, topic string, records int) *kgo.Client {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

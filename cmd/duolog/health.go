@@ -20,23 +20,18 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// healthTimeout is how long a node may take to answer how it is.
+// healthTimeout limits a health check.
 const healthTimeout = 5 * time.Second
 
-// newHealth is the check that an image without a shell needs: it asks the node what /readyz says.
+// newHealth returns the command that queries /readyz. Container images without a shell use it as their health check.
 func newHealth() *cobra.Command {
 	var address, dataDir string
 	var clients bool
 	d := &dial{}
 	cmd := &cobra.Command{
-		Use:   "health",
-		Short: "Ask a node whether it is ready; exit 1 if it is not",
-		Long: "Ask a node whether it is ready. Exit status 0 means that it serves clients and has all that it should have, so that another\n" +
-			"node may be stopped; 1 that it does not, or not yet, and the line says why.\n\n" +
-			"With --clients it is 0 as soon as the node serves clients, whatever is missing: for supervisors that restart a container\n" +
-			"which is not well, as the image's health check is.\n\n" +
-			"The node is the one of the data directory, which the environment names as it does for duolog start. Elsewhere, --http says\n" +
-			"where to ask.",
+		Use:     "health",
+		Short:   "Check whether a node is ready; exit 1 if it is not",
+		Long:    "Check whether a node is ready. Exit status 0 means that it serves clients and has caught up, so that another node can\nbe stopped. Exit status 1 means that it is not ready; the error gives the reason.\n\nWith --clients, the status is 0 as soon as the node serves clients. Use this for supervisors that restart unhealthy\ncontainers, as the image's health check does.\n\nThe node is found through its data directory, which is configured as for duolog start. Use --http for a remote node.",
 		Example: "  duolog health\n  duolog health --data-dir /var/lib/duolog\n  duolog health --http 10.0.0.5:8080 -o json\n  duolog health --http https://10.0.0.5:8443",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -58,15 +53,15 @@ func newHealth() *cobra.Command {
 			return errors.Join(err, printing)
 		},
 	}
-	cmd.Flags().StringVar(&address, "http", "", "address of the node's HTTP listener (default: as the node of the data directory says, else 127.0.0.1:8080)")
-	cmd.Flags().StringVar(&dataDir, "data-dir", "", "the node's data directory (default: that of duolog start)")
-	cmd.Flags().BoolVar(&clients, "clients", false, "ask only whether clients are served")
+	cmd.Flags().StringVar(&address, "http", "", "address of the node's HTTP listener (default: the address recorded in the data directory, or 127.0.0.1:8080)")
+	cmd.Flags().StringVar(&dataDir, "data-dir", "", "data directory of the node (default: as for duolog start)")
+	cmd.Flags().BoolVar(&clients, "clients", false, "check only whether the node serves clients")
 	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")
 	return cmd
 }
 
-// httpAddress finds out where the node of a data directory is asked. Where none is named, it is the one that a node would have that is started with
-// this environment.
+// httpAddress returns the HTTP address of the node that uses dataDir. If dataDir is empty, it uses the directory that
+// duolog start would use with this environment.
 func httpAddress(dataDir string, environ []string) string {
 	file, err := openSettingsFile(mountedFile(environ), nil)
 	var o broker.Options
@@ -74,7 +69,7 @@ func httpAddress(dataDir string, environ []string) string {
 		o, err = loadOptions(file.name, file.text, pflag.NewFlagSet("", pflag.ContinueOnError), environ)
 	}
 	if err != nil {
-		o, _ = broker.MergeSettings(nil) // whoever starts the node is told what is wrong
+		o, _ = broker.MergeSettings(nil) // duolog start reports invalid settings
 	}
 	if address, ok := broker.HTTPAddress(vfs.Disk{}, cmp.Or(dataDir, o.DataDir)); ok {
 		return address
@@ -87,13 +82,13 @@ func httpAddress(dataDir string, environ []string) string {
 	return "127.0.0.1:8080"
 }
 
-// health is how a node is, as JSON.
+// health is the JSON output of duolog health.
 type health struct {
 	Ready bool   `json:"ready"`
 	Says  string `json:"says"`
 }
 
-// ready returns what a node that is ready says of itself. The error of one that is not is its own sentence.
+// ready returns the /readyz text of a ready node. Otherwise the error contains the node's reason.
 func ready(ctx context.Context, address string, clients bool) (string, error) {
 	path := "/readyz"
 	if clients {
@@ -101,13 +96,13 @@ func ready(ctx context.Context, address string, clients bool) (string, error) {
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, webAddress(address)+path, nil)
 	if err != nil {
-		return "", fmt.Errorf("%w: --http is %q, which is no host:port%s", errUsage, address, hostport.Hint(address))
+		return "", fmt.Errorf("%w: --http %q is not host:port%s", errUsage, address, hostport.Hint(address))
 	}
 	response, err := webClient.Do(request)
 	if err != nil {
-		return "", fmt.Errorf("no node answers at %s (--http): %w", address, err)
+		return "", fmt.Errorf("cannot reach a node at %s (--http): %w", address, err)
 	}
-	defer func() { _ = response.Body.Close() }() // only read
+	defer func() { _ = response.Body.Close() }() // read-only
 	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<10))
 	if err != nil {
 		return "", err

@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestListenersOfAKafkaBroker: a node that has the listeners of a Kafka broker alone can be asked how it is, by HTTP although another program has the
-// usual port, and by every verb at its Kafka address. Its start names what is off.
+// TestKafkaOnlyListeners starts a node with only a Kafka listener. Health checks must work although the default HTTP
+// port is taken, every command must work at the Kafka address, and the startup output must list the disabled protocols.
 func TestListenersOfAKafkaBroker(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
@@ -46,7 +46,8 @@ func TestListenersOfAKafkaBroker(t *testing.T) {
 	}
 }
 
-// TestSettingsFileOfAnImage: the file that an image has room for is read if it is there, and whatever else is given counts before it.
+// TestFallbackConfigFile checks that an image's configuration file is read if it exists, and that all other sources
+// override it.
 func TestSettingsFileOfAnImage(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "server.properties")
 	t.Setenv("DUOLOG_FALLBACK_CONFIG", name)

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// logs is what the inspectors share: they look into the data directory of a node that does not run.
+// logs holds the state shared by the log subcommands, which work on the data directory of a stopped node.
 type logs struct {
 	fs      vfs.FS
 	dataDir string
@@ -29,12 +29,12 @@ func newLog() *cobra.Command {
 	}
 	l := &logs{fs: vfs.Disk{}}
 	cmd.PersistentFlags().StringVar(&l.dataDir, "data-dir", "data", "data directory of the node")
-	cmd.PersistentFlags().StringVarP(&l.output, "output", "o", "text", "text, or json with one object a line")
+	cmd.PersistentFlags().StringVarP(&l.output, "output", "o", "text", "text, or json with one object per line")
 	cmd.AddCommand(l.dump(), l.verify(), l.repair())
 	return cmd
 }
 
-// metadataLog names the metadata log; the others are named as their directory is, shards/0.
+// metadataLog is the name of the metadata log. Shard logs are named by their directory, such as shards/0.
 const metadataLog = kraft.MetadataDir
 
 // names lists the logs of the data directory.
@@ -44,7 +44,7 @@ func (l *logs) names() ([]string, error) {
 		_, err = l.fs.Size(path.Join(l.dataDir, kraft.BackupFile))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is no data directory of a node: %w", l.dataDir, err)
+		return nil, fmt.Errorf("%s is not a duolog data directory: %w", l.dataDir, err)
 	}
 	names := []string{metadataLog}
 	shards, err := l.fs.List(path.Join(l.dataDir, kraft.ShardsDir))
@@ -57,11 +57,11 @@ func (l *logs) names() ([]string, error) {
 	return names, nil
 }
 
-// locked runs f while no node can run in the data directory.
+// locked runs f while holding the data directory lock.
 func (l *logs) locked(f func() error) error {
 	lock, err := l.fs.Lock(path.Join(l.dataDir, "lock"), "an inspector (duolog log)")
 	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("the node is running, stop it first: %w", err)
+		return fmt.Errorf("the node is running; stop it first: %w", err)
 	}
 	if err != nil {
 		return err
@@ -73,10 +73,10 @@ func (l *logs) dump() *cobra.Command {
 	d := &dumper{logs: l}
 	cmd := &cobra.Command{
 		Use:   "dump [LOG]",
-		Short: "Show every entry of a log with all its fields",
-		Long: `Show every entry of a log with all its fields, superseded ones included, and what its commands mean.
+		Short: "Print every entry of a log with all its fields",
+		Long: `Print every entry of a log, including superseded ones, with all its fields and its decoded commands.
 
-LOG is "metadata" or the name of a shard's directory, "shards/0"; without it all logs are shown.`,
+LOG is "metadata" or a shard directory such as "shards/0". By default all logs are printed.`,
 		Example: `  duolog log dump --data-dir data shards/0 --from 1000 --limit 10
   duolog log dump shards/0 --records
   duolog log dump metadata --checkpoint`,
@@ -88,7 +88,7 @@ LOG is "metadata" or the name of a shard's directory, "shards/0"; without it all
 			}
 			if len(args) == 1 {
 				if !slices.Contains(names, args[0]) {
-					return fmt.Errorf("there is no log %q, but %s", args[0], strings.Join(names, ", "))
+					return fmt.Errorf("log %q not found; available logs: %s", args[0], strings.Join(names, ", "))
 				}
 				names = args
 			}
@@ -105,8 +105,8 @@ LOG is "metadata" or the name of a shard's directory, "shards/0"; without it all
 	}
 	cmd.Flags().Uint64Var(&d.from, "from", 0, "first index to show")
 	cmd.Flags().Uint64Var(&d.to, "to", 1<<64-1, "last index to show")
-	cmd.Flags().BoolVar(&d.payload, "payload", false, "also show the bytes of payloads, in hex")
-	cmd.Flags().BoolVar(&d.records, "records", false, "also show the records of batches, expanded, with keys, values and headers")
+	cmd.Flags().BoolVar(&d.payload, "payload", false, "also show payload bytes in hex")
+	cmd.Flags().BoolVar(&d.records, "records", false, "also show the decompressed records of batches, with keys, values and headers")
 	cmd.Flags().BoolVar(&d.index, "index", false, "show the index files of shards instead of the log")
 	cmd.Flags().BoolVar(&d.checkpoint, "checkpoint", false, "show the newest checkpoint's records instead of the log")
 	return cmd
@@ -115,7 +115,7 @@ LOG is "metadata" or the name of a shard's directory, "shards/0"; without it all
 func (l *logs) verify() *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify",
-		Short: "Check every byte of all logs that counts, and say what is damaged",
+		Short: "Verify all logs and report corruption",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			names, err := l.names()
@@ -138,7 +138,7 @@ func (l *logs) verify() *cobra.Command {
 				err = fmt.Errorf("%s found", count(problems, "problem"))
 			}
 			if err == nil && l.output != "json" {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), "no problems found; index files that are missing are made at the next start")
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), "no problems found; missing index files are rebuilt at the next start")
 			}
 			return err
 		},
@@ -174,7 +174,7 @@ func (l *logs) verifyOne(out *printer, name string) (int, error) {
 	problems, err := l.verifyCompacted(out, name, r.Files)
 	problems += len(r.Problems)
 	if _, none := l.fs.Size(path.Join(l.dataDir, kraft.BackupFile)); none == nil || err != nil {
-		return problems, errors.Join(err, out.err) // a backup has no index: it is derived
+		return problems, errors.Join(err, out.err) // a backup contains no index files
 	}
 	more, err := l.verifyIndex(out, name)
 	return problems + more, errors.Join(err, out.err)
@@ -197,8 +197,8 @@ func (l *logs) verifyCompacted(out *printer, name string, files int) (int, error
 	return len(r.Problems), nil
 }
 
-// verifyIndex compares a shard's index files with its log. They are derived: a damaged one is built again at the next
-// start.
+// verifyIndex compares a shard's index files with its log. Index files are derived data: a corrupt one is rebuilt at
+// the next start.
 func (l *logs) verifyIndex(out *printer, name string) (int, error) {
 	r, err := rocketcore.VerifyIndex(l.fs, path.Join(l.dataDir, name))
 	if err != nil {

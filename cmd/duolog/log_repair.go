@@ -18,21 +18,21 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// corruptDir is where a repair keeps the files that it replaces, below the data directory. No node reads it.
+// corruptDir is the subdirectory of the data directory in which a repair keeps the replaced files. Nodes never read it.
 const corruptDir = "corrupt"
 
-// repair removes what is corrupt from the logs of a stopped node.
+// repair removes corrupt data from the logs of a stopped node.
 type repair struct {
 	*logs
 	dryRun  bool
 	options raftlog.SalvageOptions
 }
 
-// repairReport is what the verb says, and what it leaves beside the originals.
+// repairReport is the command's output. It is also stored next to the original files.
 type repairReport struct {
 	DryRun    bool          `json:"dryRun"`
-	Originals string        `json:"originals,omitempty"` // the directory that has them
-	Logs      []repairedLog `json:"logs"`                // those that are corrupt
+	Originals string        `json:"originals,omitempty"` // directory with the original files
+	Logs      []repairedLog `json:"logs"`                // corrupt logs only
 	Lost      []lostRecords `json:"lost"`
 }
 
@@ -41,14 +41,14 @@ type repairedLog struct {
 	Rewritten []string `json:"rewritten,omitempty"`
 	Removed   []string `json:"removed,omitempty"`
 	Notes     []string `json:"notes,omitempty"`
-	Error     string   `json:"error,omitempty"` // why it cannot be repaired; then nothing of it is changed
+	Error     string   `json:"error,omitempty"` // why the log cannot be repaired; it is left unchanged
 
 	staged *vfs.Staged
 }
 
-// lostRecords is a range of offsets, both ends included. They are -1 for messages that had no offsets yet.
+// lostRecords is an inclusive range of lost offsets. Both ends are -1 for messages that had no offsets yet.
 type lostRecords struct {
-	Topic     string `json:"topic"` // its id, if the metadata does not have it
+	Topic     string `json:"topic"` // the topic id if the name is unknown
 	Partition int32  `json:"partition"`
 	First     int64  `json:"first"`
 	Last      int64  `json:"last"`
@@ -84,11 +84,11 @@ Exit status 1 means that a log cannot be repaired. That log is left unchanged; r
 			return l.locked(func() error { return r.run(cmd.OutOrStdout(), names) })
 		},
 	}
-	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "list what would be lost, and change nothing")
+	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "list the records that would be lost without changing anything")
 	cmd.Flags().BoolVar(&r.options.Diverge, "force", false,
 		"repair a replica that has peers, if none of them has an intact copy")
 	cmd.Flags().BoolVar(&r.options.Truncate, "truncate", false,
-		"end a shard's log before a corrupt entry whose effect is unknown, and lose everything behind it")
+		"truncate a shard's log at a corrupt entry whose effect is unknown, losing all later entries")
 	return cmd
 }
 
@@ -143,7 +143,7 @@ func repairAdvice(err error) string {
 		return why + ". Start the node: it repairs itself from a peer. Use --force only if no peer has an intact copy"
 	}
 	if errors.Is(err, raftlog.ErrUnknownEffect) {
-		return why + ". Restore a backup (duolog restore), or give up the log from the corrupt entry on with --truncate"
+		return why + ". Restore a backup (duolog restore), or discard the log from the corrupt entry onward with --truncate"
 	}
 	return why + ". Restore a backup (duolog restore)"
 }
@@ -178,11 +178,11 @@ func (p *repairReport) add(dataDir, name string, staged *vfs.Staged, plan *rocke
 	}
 }
 
-// below returns a file's name within a directory.
+// below returns the path of file relative to dir.
 func below(dir, file string) string { return strings.TrimPrefix(file, path.Clean(dir)+"/") }
 
-// apply makes the originals and the report durable before it changes anything: after a crash, a second run no longer
-// finds the batches that the first one has removed.
+// apply makes the originals and the report durable before it changes anything, because a second run after a crash
+// cannot find the batches that the first run removed.
 func (r *repair) apply(report *repairReport) error {
 	report.Originals = path.Join(r.dataDir, corruptDir, time.Now().UTC().Format(backupLayout))
 	for _, l := range report.Logs {
@@ -208,7 +208,7 @@ func (r *repair) apply(report *repairReport) error {
 	return err
 }
 
-// keep gives a file a second name, or copies it where the file system has no hard links.
+// keep hard-links a file, or copies it if the file system has no hard links.
 func (r *repair) keep(file, as string) error {
 	if err := r.fs.MkdirAll(path.Dir(as)); err != nil {
 		return err

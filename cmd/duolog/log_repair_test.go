@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// corruptFiles changes every file that matches a pattern and has a text, and returns the new contents.
+// corruptFiles changes every file that matches pattern and contains text, and returns the new contents.
 func corruptFiles(t *testing.T, pattern, text string, change func(data []byte, at int)) map[string][]byte {
 	t.Helper()
 	names, err := filepath.Glob(pattern)

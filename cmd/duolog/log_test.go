@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// written is a stopped node's data directory with a topic and a few records.
+// written returns the data directory of a stopped node with a topic and a few records.
 func written(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -83,7 +83,8 @@ func TestInspectors(t *testing.T) {
 	}
 }
 
-// TestDamageIsNamed: one flipped byte is found, with its file, and a node does not start over it in silence.
+// TestCorruptionIsReported checks that a flipped byte is reported with its file, and that a node does not silently
+// start on it.
 func TestDamageIsNamed(t *testing.T) {
 	dir := written(t)
 	files, err := filepath.Glob(filepath.Join(dir, "shards/0/*/log/*.log"))

@@ -9,11 +9,11 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-// newLogger writes to w as log.level and log.format say. relog changes both.
+// newLogger returns a logger configured by log.level and log.format, and a function that changes both.
 func newLogger(w writer, o *broker.Options) (log *slog.Logger, relog func(level, format string)) {
 	level, json := new(slog.LevelVar), new(atomic.Bool)
 	relog = func(name, format string) {
-		_ = level.UnmarshalText([]byte(name)) // other names were refused
+		_ = level.UnmarshalText([]byte(name)) // the name has been validated
 		json.Store(format == "json")
 	}
 	relog(o.LogLevel, o.LogFormat)
@@ -21,7 +21,7 @@ func newLogger(w writer, o *broker.Options) (log *slog.Logger, relog func(level,
 	return slog.New(eitherForm{json, slog.NewJSONHandler(controlsEscaped{w}, h), slog.NewTextHandler(w, h)}), relog
 }
 
-// maxLogged bounds a value of a line, in bytes: a client may be called something of 32 KiB, and errors name it.
+// maxLogged limits a logged value, in bytes. A client id can be 32 KiB long and appears in errors.
 const maxLogged = 2 << 10
 
 func shortened(_ []string, a slog.Attr) slog.Attr {
@@ -36,7 +36,7 @@ func shortened(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// controlsEscaped takes lines of JSON, whose strings may hold characters that terminals obey.
+// controlEscaper escapes terminal control characters in JSON log lines.
 type controlsEscaped struct{ to writer }
 
 func (e controlsEscaped) Write(line []byte) (int, error) {
@@ -46,7 +46,7 @@ func (e controlsEscaped) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// eitherForm writes each line in the form that holds at that moment.
+// switchableHandler writes each record as JSON or text, according to the current log.format.
 type eitherForm struct {
 	json         *atomic.Bool
 	asJSON, text slog.Handler

@@ -28,12 +28,12 @@ func init() {
 	version = cmp.Or(version, "devel")
 }
 
-// errUsage marks a command line that makes no sense, as opposed to one that failed.
+// errUsage marks an invalid command line, as opposed to a failed command.
 var errUsage = admin.ErrUsage
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // the first signal asks, the second one does not
+	context.AfterFunc(ctx, stop) // the first signal stops gracefully, the second kills
 	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
@@ -56,15 +56,14 @@ func run(ctx context.Context, args []string, stdout, stderr writer) int {
 	return 1
 }
 
-// moreCommands are those that only some builds have.
+// moreCommands holds the commands that depend on build tags.
 var moreCommands []func() *cobra.Command
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
-		Use:   "duolog",
-		Short: "One message broker for Kafka clients and RocketMQ clients",
-		Long: "One message broker for Kafka clients and RocketMQ clients, and its tools.\n\n" +
-			"Exit status: 0 it is done, 1 it failed and one line says why, 2 the command line makes no sense.",
+		Use:           "duolog",
+		Short:         "One message broker for Kafka clients and RocketMQ clients",
+		Long:          "One message broker for Kafka clients and RocketMQ clients, and its tools.\n\nExit status: 0 on success, 1 on failure (with a one-line error), 2 on invalid usage.",
 		Example:       "  duolog start\n  duolog produce hello world\n  duolog tail hello\n  duolog doctor",
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -100,7 +99,7 @@ func newRoot() *cobra.Command {
 		root.AddCommand(more())
 	}
 	for _, cmd := range append(root.Commands(), root) {
-		if cmd.RunE == nil { // its verbs have the work
+		if cmd.RunE == nil { // a parent of subcommands
 			cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
@@ -113,10 +112,10 @@ func newRoot() *cobra.Command {
 	return root
 }
 
-// checkOutput refuses a form of output that no command has.
+// checkOutput rejects an unknown --output format.
 func checkOutput(cmd *cobra.Command, _ []string) error {
 	if f := cmd.Flags().Lookup("output"); f != nil && f.Value.String() != "text" && f.Value.String() != "json" {
-		return fmt.Errorf("%w: --output is %q, allowed is text or json", errUsage, f.Value)
+		return fmt.Errorf("%w: invalid --output %q; use text or json", errUsage, f.Value)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-// The manual pages are made by the command line itself, built with this tag: go run -tags manual ./cmd/duolog manual DIR.
+// A build with this tag generates the man pages: go run -tags manual ./cmd/duolog manual DIR.
 func init() {
 	moreCommands = append(moreCommands, func() *cobra.Command {
 		return &cobra.Command{
@@ -20,7 +20,7 @@ func init() {
 				root := cmd.Root()
 				root.RemoveCommand(cmd)
 				root.DisableAutoGenTag = true
-				at := time.Unix(0, 0) // pages say when they were made; the same source gives the same page
+				at := time.Unix(0, 0) // a fixed date keeps the pages reproducible
 				return doc.GenManTree(root, &doc.GenManHeader{Title: "DUOLOG", Section: "1", Source: "duolog", Manual: "duolog", Date: &at}, args[0])
 			},
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestCommandsOfTheManual: every command line that a page shows is one that the binary takes, with its verbs, flags and settings.
+// TestDocumentedCommands checks that the binary accepts every command line in the docs, with its flags and settings.
 func TestCommandsOfTheManual(t *testing.T) {
 	pages, err := manual.Read(os.DirFS("../.."))
 	must.OK(t, err)
@@ -29,7 +29,7 @@ func TestCommandsOfTheManual(t *testing.T) {
 	}
 }
 
-// TestCommandsThatAreNone: the test above can fail.
+// TestInvalidCommandsAreDetected checks that the validation used by TestDocumentedCommands can fail.
 func TestCommandsThatAreNone(t *testing.T) {
 	for line, want := range map[string]string{
 		"topic create orders --partitions 4":   "",
@@ -49,7 +49,8 @@ func TestCommandsThatAreNone(t *testing.T) {
 	}
 }
 
-// takes reads a command line as the binary does, and stops before it does anything. A sentence may name a verb without its arguments.
+// validateCommand parses a command line as the binary does, without running it. In running text, a command may appear
+// without its arguments.
 func takes(args []string, inText bool) error {
 	root := newRoot()
 	root.InitDefaultHelpCmd()
@@ -76,7 +77,7 @@ func takes(args []string, inText bool) error {
 		for _, arg := range given {
 			name, _, _ := strings.Cut(arg, "=")
 			_, _, own := broker.FindSetting(name)
-			if _, others := broker.FindForeign(name); !own && !others && name != strings.ToUpper(name) { // NAME is whichever
+			if _, others := broker.FindForeign(name); !own && !others && name != strings.ToUpper(name) { // upper-case names are placeholders
 				return fmt.Errorf("there is no setting %s", name)
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// limitMemory makes the collector respect what the machine or the control group grants, unless the environment says
-// otherwise by GOMEMLIMIT or GOGC, and returns how much the process may take.
+// limitMemory sets the Go memory limit from the machine's or the cgroup's memory and starts GC pacing, unless
+// GOMEMLIMIT or GOGC overrides them. It returns the limit.
 func limitMemory(log *slog.Logger) int64 {
 	nodePace.keep()
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
@@ -28,8 +28,8 @@ func limitMemory(log *slog.Logger) int64 {
 	return limit
 }
 
-// grantedMemory is the smallest of the machine's memory and the limits of the control groups that the process is in (version 2, then
-// 1), or MaxInt64 where the system tells none of them.
+// grantedMemory returns the minimum of the machine's memory and the process's cgroup limits (v2 and v1), or MaxInt64 if
+// none is known.
 func grantedMemory(fs vfs.FS) int64 {
 	granted := int64(math.MaxInt64)
 	for _, file := range memoryLimits(beginningOf(fs, "/proc/self/cgroup")) {
@@ -46,8 +46,8 @@ func grantedMemory(fs vfs.FS) int64 {
 	return granted
 }
 
-// memoryLimits are the files that may hold a limit: of the process's own control group and of all above it, whose limits hold for it,
-// too. In a container the own group is the root.
+// memoryLimits returns the files that may hold a memory limit: those of the process's cgroup and of all its ancestors.
+// In a container, the process's cgroup is the root.
 func memoryLimits(groups string) []string {
 	limits := []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"}
 	for line := range strings.Lines(groups) { // "0::/system.slice/duolog.service", or "9:memory:/user.slice" in version 1
@@ -68,19 +68,19 @@ func memoryLimits(groups string) []string {
 	return limits
 }
 
-// firstLine reads the first line of a small system file; "" if there is none.
+// firstLine returns the first line of a small system file, or "" if it cannot be read.
 func firstLine(fs vfs.FS, name string) string {
 	line, _, _ := strings.Cut(beginningOf(fs, name), "\n")
 	return line
 }
 
-// beginningOf reads the beginning of a small system file, whose size the system does not tell; "" if there is none.
+// readPrefix returns the first 4 KiB of a system file, whose size is not reported, or "" if it cannot be read.
 func beginningOf(fs vfs.FS, name string) string {
 	f, err := fs.Open(name)
 	if err != nil {
 		return ""
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	b := make([]byte, 4096)
 	n, _ := f.ReadAt(b, 0) // a short read is the normal case
 	return string(b[:n])

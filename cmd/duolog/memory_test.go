@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestMemoryFollowsTheControlGroup: the tightest limit above the process counts, wherever it stands.
+// TestMemoryFollowsTheControlGroup checks that the lowest limit of the process's cgroup and its ancestors applies.
 func TestMemoryFollowsTheControlGroup(t *testing.T) {
 	const machine = "MemTotal:       8000000 kB\n"
 	for name, c := range map[string]struct {
@@ -36,7 +36,7 @@ func TestMemoryFollowsTheControlGroup(t *testing.T) {
 			if _, err := f.WriteAt([]byte(text), 0); err != nil {
 				t.Fatal(err)
 			}
-			_ = f.Close() // in memory
+			_ = f.Close() // in-memory file
 		}
 		if got := grantedMemory(fs); got != c.want {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.want)

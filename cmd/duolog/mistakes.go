@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/broker"
 )
 
-// nameMistakes lets every command that has verbs, and every flag, answer a wrong word with the nearest right one.
+// addSuggestions makes cmd and its subcommands suggest the closest match for an unknown subcommand or flag.
 func nameMistakes(cmd *cobra.Command) {
 	if cmd.HasSubCommands() {
 		cmd.Args = knownVerb
@@ -25,7 +25,7 @@ func nameMistakes(cmd *cobra.Command) {
 	}
 }
 
-// wrongArguments makes cobra's complaints ours.
+// wrongArguments converts cobra's argument error into a usage error.
 func wrongArguments(cmd *cobra.Command, args []string, err error) error {
 	if err == nil || errors.Is(err, errUsage) {
 		return err
@@ -33,22 +33,22 @@ func wrongArguments(cmd *cobra.Command, args []string, err error) error {
 	return fmt.Errorf("%w: %s does not take %s; %s", errUsage, cmd.CommandPath(), count(len(args), "argument"), cmd.UseLine())
 }
 
-// knownVerb refuses what is left where a verb should stand.
+// rejectUnknownCommand rejects an argument in the position of a subcommand.
 func knownVerb(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	if old, ok := oldVerbs[args[0]]; ok && !cmd.HasParent() {
-		return fmt.Errorf("%w: mqadmin's %s is here duolog %s; duolog mqadmin takes it as it is", errUsage, args[0], firstWords(old.words))
+		return fmt.Errorf("%w: the equivalent of mqadmin's %s is duolog %s; duolog mqadmin accepts the original syntax", errUsage, args[0], firstWords(old.words))
 	}
 	var names []string
 	for _, c := range cmd.Commands() {
 		names = append(append(names, c.Name()), c.Aliases...)
 	}
 	if near := broker.Nearest(args[0], names); near != "" {
-		return fmt.Errorf("%w: there is no %s %s; did you mean %s %s?", errUsage, cmd.CommandPath(), args[0], cmd.CommandPath(), near)
+		return fmt.Errorf("%w: unknown command %s %s; did you mean %s %s?", errUsage, cmd.CommandPath(), args[0], cmd.CommandPath(), near)
 	}
-	return fmt.Errorf("%w: there is no %s %s (see %s --help)", errUsage, cmd.CommandPath(), args[0], cmd.CommandPath())
+	return fmt.Errorf("%w: unknown command %s %s (see %s --help)", errUsage, cmd.CommandPath(), args[0], cmd.CommandPath())
 }
 
 var unknownFlag = regexp.MustCompile(`^unknown flag: --([^=]+)`)
@@ -67,7 +67,7 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%w: %w (see %s --help)", errUsage, err, cmd.CommandPath())
 }
 
-// firstWords is a command without its arguments.
+// firstWords returns a command line without its arguments and flags.
 func firstWords(line string) string {
 	before, _, _ := strings.Cut(line, " {")
 	before, _, _ = strings.Cut(before, " --")

@@ -15,12 +15,12 @@ import (
 	"github.com/duolog/duolog/internal/hostport"
 )
 
-// oldVerb says in our words what a verb of RocketMQ's mqadmin says. Options are those of mqadmin by their letters; what stands in
-// braces is the option's value, and a word whose option is not given is left out.
+// mqadminCommand maps a command of RocketMQ's mqadmin to a duolog command line. In the template, {x} is the value of
+// mqadmin's option -x; a word whose option is not given is omitted.
 type oldVerb struct {
 	words   string
-	options string // letters of the options that make a difference
-	idle    string // and of those that make none here; with any other the verb would do something else than it was told
+	options string // letters of the options that are translated
+	idle    string // letters of the options that are ignored; all others are rejected
 }
 
 var oldVerbs = map[string]oldVerb{
@@ -46,7 +46,7 @@ var oldVerbs = map[string]oldVerb{
 	"sendMessage":         {"produce {t} {p} --key={k} --tag={c} --broker={b} --queue={i}", "tpkcbi", "m"},
 }
 
-// oldLetters are mqadmin's long options.
+// mqadminLongOptions maps mqadmin's long options to their letters.
 var oldLetters = map[string]string{
 	"namesrvAddr": "n", "bootstrap": "n", "topic": "t", "topicName": "t", "groupName": "g", "group": "g", "consumerGroup": "g", "brokerAddr": "b", "brokerName": "b",
 	"broker": "b", "clusterName": "c", "cluster": "c", "writeQueueNums": "w", "readQueueNums": "r", "perm": "p", "order": "o", "attributes": "a",
@@ -58,10 +58,9 @@ var oldLetters = map[string]string{
 
 func newMqadmin() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "mqadmin VERB [OPTION…]",
-		Short: "Take the commonest verbs of RocketMQ's mqadmin, and say what they are called here",
-		Long: "Take the commonest verbs of RocketMQ's mqadmin with their options, and say what they are called here. Apache's own mqadmin\n" +
-			"works with a node as well, with more verbs. Without -n, the name servers are those of NAMESRV_ADDR.\n\n" + oldHelp(),
+		Use:                "mqadmin COMMAND [OPTION…]",
+		Short:              "Run common RocketMQ mqadmin commands and show their duolog equivalents",
+		Long:               "Run the most common commands of RocketMQ's mqadmin with their original options, and show their duolog equivalents.\nApache RocketMQ's own mqadmin also works with duolog and has more commands. Without -n, the name servers are read from\nNAMESRV_ADDR.\n\n" + oldHelp(),
 		Example:            "  duolog mqadmin topicList -n 127.0.0.1:9876\n  duolog mqadmin queryMsgByKey -t orders -k order-42",
 		DisableFlagParsing: true,
 		ValidArgs:          mqadminVerbs(),
@@ -74,7 +73,7 @@ func newMqadmin() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if servers := os.Getenv("NAMESRV_ADDR"); given["n"] == "" && servers != "" { // as Apache's does
+		if servers := os.Getenv("NAMESRV_ADDR"); given["n"] == "" && servers != "" { // as in Apache RocketMQ's mqadmin
 			given["n"] = servers
 		}
 		if _, asked := given["h"]; asked {
@@ -98,7 +97,7 @@ func newMqadmin() *cobra.Command {
 	return cmd
 }
 
-// mqadminVerbs are all that are taken.
+// mqadminNames returns the names of all supported mqadmin commands.
 func mqadminVerbs() []string {
 	verbs := slices.AppendSeq(slices.Collect(maps.Keys(oldVerbs)), maps.Keys(brokerOrders))
 	slices.Sort(verbs)
@@ -108,7 +107,7 @@ func mqadminVerbs() []string {
 func oldHelp() string {
 	var b strings.Builder
 	for _, name := range mqadminVerbs() {
-		words := "tells the broker that -b names, or each"
+		words := "sent to the broker given by -b, or to every broker"
 		if verb, ok := oldVerbs[name]; ok {
 			words = "duolog " + strings.NewReplacer("{", "<-", "}", ">").Replace(verb.words)
 		}
@@ -117,15 +116,15 @@ func oldHelp() string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// translate writes a command line of mqadmin in our words.
+// translate converts an mqadmin command line to a duolog command line.
 func translate(name string, given options, now time.Time) ([]string, error) {
 	verb, known := oldVerbs[name]
 	if !known {
-		hint := "duolog mqadmin --help lists those that are; Apache's own mqadmin works with a node as well"
+		hint := "duolog mqadmin --help lists the supported commands; Apache RocketMQ's own mqadmin also works with duolog"
 		if near := broker.Nearest(name, mqadminVerbs()); near != "" {
 			hint = "did you mean " + near + "?"
 		}
-		return nil, fmt.Errorf("%w: mqadmin's %s is not known here; %s", errUsage, name, hint)
+		return nil, fmt.Errorf("%w: unsupported mqadmin command %s; %s", errUsage, name, hint)
 	}
 	if err := given.only(name, verb.options+verb.idle); err != nil {
 		return nil, err
@@ -137,7 +136,7 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 		}
 	}
 	if name == "sendMessage" && given["b"] != "" && given["i"] == "" {
-		return nil, fmt.Errorf("%w: mqadmin's sendMessage needs the option -i where -b names a broker", errUsage)
+		return nil, fmt.Errorf("%w: mqadmin sendMessage requires option -i when -b is given", errUsage)
 	}
 	if name == "consumerProgress" && given["g"] == "" {
 		verb.words = "group list"
@@ -155,7 +154,7 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 		}
 		switch {
 		case missing != "" && !strings.HasPrefix(word, "--"):
-			return nil, fmt.Errorf("%w: mqadmin's %s needs the option -%s", errUsage, name, missing)
+			return nil, fmt.Errorf("%w: mqadmin %s requires option -%s", errUsage, name, missing)
 		case missing == "":
 			words = append(words, word)
 		}
@@ -163,7 +162,7 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 	if name == "updateBrokerConfig" && given["b"] == "" && given["c"] != "" {
 		words = append(words, "--all-nodes")
 	}
-	for _, letter := range []string{"b", "n"} { // a broker is nearer than a name server
+	for _, letter := range []string{"b", "n"} { // prefer a broker address to a name server
 		if addresses := hostport.List(given[letter]); len(addresses) > 0 && strings.Contains(addresses[0], ":") {
 			return append(words, "--bootstrap="+strings.Join(addresses, ",")), nil
 		}
@@ -171,13 +170,13 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 	return words, nil
 }
 
-// oldOptions reads -t orders, -t=orders and --topic orders.
+// parseMqadminOptions parses options of the forms -t orders, -t=orders and --topic orders.
 func oldOptions(args []string) (options, error) {
 	given := options{}
 	for i := 0; i < len(args); i++ {
 		name, value, has := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
 		if !strings.HasPrefix(args[i], "-") || name == "" {
-			return nil, fmt.Errorf("%w: %q is no option of mqadmin", errUsage, args[i])
+			return nil, fmt.Errorf("%w: invalid mqadmin option %q", errUsage, args[i])
 		}
 		if !has && i+1 < len(args) && (!strings.HasPrefix(args[i+1], "-") || args[i+1] == "-1") {
 			i++
@@ -193,16 +192,16 @@ func oldOptions(args []string) (options, error) {
 	return given, nil
 }
 
-// checkZone refuses a zone that Go does not know, for which it would silently take UTC.
+// checkZone rejects an unknown time zone, for which Go would silently use UTC.
 func checkZone(tz string) error {
 	tz = strings.TrimPrefix(tz, ":")
 	if _, err := time.LoadLocation(tz); err != nil && !strings.HasPrefix(tz, "/") {
-		return fmt.Errorf("the time is a local one, and TZ is %q, which names no zone as Asia/Shanghai does", tz)
+		return fmt.Errorf("cannot interpret a local time: TZ=%q is not a time zone name such as Asia/Shanghai", tz)
 	}
 	return nil
 }
 
-// oldTime reads a time as resetOffsetByTime has it: now, ms since 1970, or 2026-01-31#09:00:00:000.
+// parseMqadminTime parses a resetOffsetByTime timestamp: now, Unix milliseconds, or 2026-01-31#09:00:00:000.
 func oldTime(text string, now time.Time) (string, error) {
 	if text == "now" || text == "-1" {
 		return fmt.Sprint(now.UnixMilli()), nil
@@ -213,7 +212,7 @@ func oldTime(text string, now time.Time) (string, error) {
 		}
 	}
 	if _, err := millis(text); err != nil {
-		return "", errors.Join(errUsage, fmt.Errorf("-s is %q, neither now, nor ms since 1970, nor like 2026-01-31#09:00:00:000", text))
+		return "", errors.Join(errUsage, fmt.Errorf("invalid -s %q; use now, Unix milliseconds, or a time such as 2026-01-31#09:00:00:000", text))
 	}
 	return text, nil
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// brokerOrders are verbs of mqadmin that each broker is told by itself: the one that -b names, or all. Our own words are for the whole
-// cluster, so these are sent as mqadmin sends them.
+// brokerCommands are the mqadmin commands that address individual brokers: the one given by -b, or all. duolog's own
+// commands act on the whole cluster, so these are sent as mqadmin sends them.
 var brokerOrders = map[string]struct {
-	needs string // letters without which there is no order
-	takes string // and those that may be left out
-	says  string // what is printed for each broker
+	needs string // letters of the required options
+	takes string // letters of the optional options
+	done  string // success message per broker
 	order func(ctx context.Context, ask asking, given options) (*remoting.Command, error)
 }{
 	"updateTopic":     {"t", "rwpoa", "create topic to %s success.", setTopic},
@@ -30,23 +30,23 @@ var brokerOrders = map[string]struct {
 	"deleteSubGroup":  {"g", "r", "delete subscription group from %s success.", dropGroup},
 }
 
-// asking asks the broker that an order is for.
+// brokerCaller sends a request to the target broker.
 type asking func(r *remoting.Command) (*remoting.Command, error)
 
-// options are what was given to mqadmin, by letters.
+// options holds mqadmin's options by letter.
 type options map[string]string
 
-// only refuses what a verb does not take here, beside the name server.
+// only rejects every option that is not in letters, except -n.
 func (o options) only(verb, letters string) error {
 	for _, letter := range slices.Sorted(maps.Keys(o)) {
 		if letter != "n" && !strings.Contains(letters, letter) {
-			return fmt.Errorf("%w: mqadmin's %s has no option -%s here; Apache's own mqadmin works with a node as well", errUsage, verb, letter)
+			return fmt.Errorf("%w: mqadmin %s: option -%s is not supported; Apache RocketMQ's own mqadmin also works with duolog", errUsage, verb, letter)
 		}
 	}
 	return nil
 }
 
-// whole reads an option that is a number.
+// intValue parses an integer option.
 func (o options) whole(letter string, without int64) (int64, error) {
 	text, ok := o[letter]
 	if !ok {
@@ -59,7 +59,7 @@ func (o options) whole(letter string, without int64) (int64, error) {
 	return n, nil
 }
 
-// whether reads an option that is true or false.
+// boolValue parses a boolean option.
 func (o options) whether(letter string, without bool) (bool, error) {
 	text, ok := o[letter]
 	if !ok {
@@ -67,24 +67,25 @@ func (o options) whether(letter string, without bool) (bool, error) {
 	}
 	yes, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, fmt.Errorf("%w: -%s is %q, neither true nor false", errUsage, letter, text)
+		return false, fmt.Errorf("%w: -%s is %q, must be true or false", errUsage, letter, text)
 	}
 	return yes, nil
 }
 
-// isOrder says whether a command line is for brokers one by one. A group that all shall delete goes whole, with its offsets.
+// isBrokerCommand reports whether a command is sent to brokers individually. deleteSubGroup without -b is instead
+// translated, and deletes the whole group with its offsets.
 func isOrder(name string, given options) bool {
 	_, order := brokerOrders[name]
 	_, translated := oldVerbs[name]
 	return order && (!translated || given["b"] != "")
 }
 
-// runOrder tells one broker or all what a verb says.
+// runBrokerCommand sends a command to one broker or to all.
 func runOrder(cmd *cobra.Command, name string, given options) error {
 	verb := brokerOrders[name]
 	for letter := range strings.SplitSeq(verb.needs, "") {
 		if given[letter] == "" {
-			return fmt.Errorf("%w: mqadmin's %s needs the option -%s", errUsage, name, letter)
+			return fmt.Errorf("%w: mqadmin %s requires option -%s", errUsage, name, letter)
 		}
 	}
 	if err := given.only(name, verb.needs+verb.takes+"bc"); err != nil {
@@ -104,14 +105,14 @@ func runOrder(cmd *cobra.Command, name string, given options) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // every answer has arrived
+	defer func() { _ = c.Close() }() // all responses have been read
 	tell := func(whom string, ask asking) error {
 		r, err := verb.order(ctx, ask, given)
 		if err == nil {
 			_, err = ask(r)
 		}
 		if err == nil {
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), verb.says+"\n", whom)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), verb.done+"\n", whom)
 		}
 		return err
 	}
@@ -130,7 +131,7 @@ func runOrder(cmd *cobra.Command, name string, given options) error {
 		switch err := tell(b.Name, func(r *remoting.Command) (*remoting.Command, error) { return c.AskBroker(ctx, b, r) }); {
 		case err == nil:
 			told = true
-		case one == "" && lacksTopic(err): // others may have it
+		case one == "" && lacksTopic(err): // other brokers may have the topic
 			lacking = err
 		case errors.Is(err, errUsage):
 			return err
@@ -142,7 +143,7 @@ func runOrder(cmd *cobra.Command, name string, given options) error {
 	case !told && lacking != nil:
 		return lacking
 	case !told:
-		return fmt.Errorf("there is no broker %q; duolog mqadmin clusterList shows those that there are", one)
+		return fmt.Errorf("broker %q not found; see duolog mqadmin clusterList", one)
 	}
 	return nil
 }
@@ -152,7 +153,7 @@ func lacksTopic(err error) bool {
 	return errors.As(err, &refused) && refused.Code == remoting.TopicNotExist
 }
 
-// topicOrder asks for a topic as it is described.
+// topicRequest builds the request that creates or updates a topic.
 func topicOrder(t *remoting.TopicConfig, attributes string) *remoting.Command {
 	return remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", t.Name).Field("defaultTopic", "TBW102").
 		IntField("readQueueNums", int64(t.ReadQueues)).IntField("writeQueueNums", int64(t.WriteQueues)).IntField("perm", int64(t.Perm)).
@@ -160,7 +161,7 @@ func topicOrder(t *remoting.TopicConfig, attributes string) *remoting.Command {
 }
 
 func setTopic(_ context.Context, _ asking, given options) (*remoting.Command, error) {
-	const queues = 8 // mqadmin's own number where none is given
+	const queues = 8 // mqadmin's default
 	read, err := given.whole("r", queues)
 	if err != nil {
 		return nil, err
@@ -180,7 +181,7 @@ func setTopic(_ context.Context, _ asking, given options) (*remoting.Command, er
 	return topicOrder(&remoting.TopicConfig{Name: given["t"], ReadQueues: int(read), WriteQueues: int(write), Perm: int(perm), Order: order}, given["a"]), nil
 }
 
-// setPerm changes nothing but the permission of a topic as the broker has it.
+// setPerm changes only the permission of a topic on the broker.
 func setPerm(_ context.Context, ask asking, given options) (*remoting.Command, error) {
 	perm, err := given.whole("p", 0)
 	if err != nil {
@@ -223,7 +224,7 @@ func setGroup(_ context.Context, _ asking, given options) (*remoting.Command, er
 	}
 	if policy, ok := given["p"]; ok {
 		if err := json.Unmarshal([]byte(policy), &g.RetryPolicy); err != nil {
-			return nil, fmt.Errorf("%w: -p is no retry policy as JSON: %w", errUsage, err)
+			return nil, fmt.Errorf("%w: -p is not a valid JSON retry policy: %w", errUsage, err)
 		}
 	}
 	r := remoting.NewRequest(remoting.UpdateAndCreateSubscriptionGroup)

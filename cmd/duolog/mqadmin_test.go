@@ -56,7 +56,8 @@ func TestMqadminIsTranslated(t *testing.T) {
 	}
 }
 
-// TestZonesOfLocalTimes: a zone is known without files of the system, and one that nobody knows is not taken for UTC.
+// TestTimeZones checks that time zones work without system zoneinfo files, and that an unknown zone is not treated as
+// UTC.
 func TestZonesOfLocalTimes(t *testing.T) {
 	t.Setenv("ZONEINFO", t.TempDir())
 	if _, err := time.LoadLocation("Asia/Shanghai"); err != nil {
@@ -71,7 +72,7 @@ func TestZonesOfLocalTimes(t *testing.T) {
 
 func itoa(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
 
-// TestMqadminVerbs runs every verb as mqadmin's users type it.
+// TestMqadminCommands runs every command with mqadmin's syntax.
 func TestMqadminVerbs(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	for _, line := range []string{
@@ -97,11 +98,11 @@ func TestMqadminVerbs(t *testing.T) {
 	}
 }
 
-// TestOrdersToBrokers: what mqadmin says to one broker reaches that one, and without -b each broker is told.
+// TestMqadminBrokerCommands checks that a command reaches the broker given by -b, or every broker without -b.
 func TestOrdersToBrokers(t *testing.T) {
 	var mu sync.Mutex
 	var told []string
-	address := loopback.Serve(t, func(conn net.Conn) { // a node of two brokers, of which b has no topic
+	address := loopback.Serve(t, func(conn net.Conn) { // a node with two brokers; b has no topic
 		answerAll(conn, func(r *remoting.Command) *remoting.Command {
 			answer, broker := r.Answer(remoting.Success, ""), r.Reader().OptionalString("bname")
 			switch r.Code {
@@ -166,6 +167,6 @@ func answerAll(conn net.Conn, answer func(*remoting.Command) *remoting.Command) 
 		if err != nil {
 			return
 		}
-		_, _ = conn.Write(append(head, a.Body...)) // the client says if nothing comes
+		_, _ = conn.Write(append(head, a.Body...)) // the client reports a missing response
 	}
 }

@@ -21,21 +21,21 @@ func newNode() *cobra.Command {
 	d := newDial(cmd)
 	cmd.AddCommand(d.listNodes(), d.drainNode(), d.rebalanceNodes(), d.withNode(&cobra.Command{
 		Use: "remove NODE", Example: "  duolog node remove 3",
-		Short: "Forget a node that has stopped for good; its replicas and its vote go to other nodes",
-	}, "is forgotten", func(ctx context.Context, c *admin.Client, id int32) error { return c.RemoveNode(ctx, id) }))
+		Short: "Unregister a permanently stopped node; its replicas and its vote move to other nodes",
+	}, "is removed", func(ctx context.Context, c *admin.Client, id int32) error { return c.RemoveNode(ctx, id) }))
 	return cmd
 }
 
 func (d *dial) listNodes() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the nodes, those too that clients are not led to",
+		Short: "List all nodes, including those not serving clients",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				nodes, err := c.Nodes(ctx)
 				if err != nil {
-					return fmt.Errorf("the nodes of the cluster: %w", err)
+					return fmt.Errorf("listing nodes: %w", err)
 				}
 				return d.print(cmd.OutOrStdout(), nodes, func(w writer) error {
 					table := newTable(w, "NODE", "ROLES", "RACK", "KAFKA ADDRESS", "SERVES")
@@ -54,9 +54,9 @@ func (d *dial) listNodes() *cobra.Command {
 	}
 }
 
-// withNode makes a verb of what is done with one node, and says that it is done.
+// withNode completes cmd as a command that runs do on one node and then prints done.
 func (d *dial) withNode(cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error) *cobra.Command {
-	cmd.Args = exactly("a node's id")
+	cmd.Args = exactly("a node id")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
@@ -72,7 +72,7 @@ func (d *dial) withNode(cmd *cobra.Command, done string, do func(context.Context
 	return cmd
 }
 
-// aboutNode names the node in an error, unless the error does so itself.
+// aboutNode prefixes an error with the node id, unless it already starts with one.
 func aboutNode(id int32, err error) error {
 	if strings.HasPrefix(err.Error(), "node ") {
 		return err
@@ -83,7 +83,7 @@ func aboutNode(id int32, err error) error {
 func nodeID(text string) (int32, error) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
-		return 0, fmt.Errorf("%w: %q is no node's id", errUsage, text)
+		return 0, fmt.Errorf("%w: invalid node id %q", errUsage, text)
 	}
 	return int32(id), nil
 }

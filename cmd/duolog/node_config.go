@@ -17,26 +17,27 @@ import (
 func newConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show, explain and change what a running node is set to, and check settings files",
-		Long: `Show, explain and change what a running node is set to, and check settings files.
+		Short: "Show, explain and change node settings, and validate configuration files",
+		Long: `Show, explain and change the settings of a running node, and validate configuration files.
 
-A node is told its settings when it starts: by a file, the environment, or flags of duolog start. Most can be changed while it
-runs. What is changed so is kept by the cluster, and beats what a node is told at its next start, until it is unset.`,
+A node reads its settings at startup from a file, the environment and the flags of duolog start. Most can also be
+changed at run time. Such dynamic settings are stored by the cluster and override the startup settings until they are
+unset.`,
 		Example: `  duolog config explain log.retention.ms
   duolog config set log.retention.ms=86400000
   duolog config diff
   duolog config check server.properties`,
 	}
 	d := newDial(cmd)
-	get := d.settings("get [KEY…]", "Show all settings, or those that are named", cobra.ArbitraryArgs, true)
+	get := d.settings("get [KEY…]", "Show all settings, or the named ones", cobra.ArbitraryArgs, true)
 	get.Example = "  duolog config get\n  duolog config get num.partitions fileReservedTime -o json"
-	diff := d.settings("diff", "Show the settings that are not the default, and who set them", cobra.NoArgs, false)
+	diff := d.settings("diff", "Show non-default settings and their sources", cobra.NoArgs, false)
 	get.ValidArgsFunction = completeSettings
 	cmd.AddCommand(get, diff, d.checkSettings(), d.setSettings(), d.unsetSettings(), d.explainSetting())
 	return cmd
 }
 
-// completeSettings proposes settings' names.
+// completeSettings completes setting names.
 func completeSettings(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	var names []string
 	for _, section := range broker.Settings() {
@@ -47,8 +48,8 @@ func completeSettings(*cobra.Command, []string, string) ([]string, cobra.ShellCo
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// ownNames gives settings their own names, where they are called otherwise. What is no setting of ours may be one of the node
-// that is asked.
+// canonicalNames replaces aliases by canonical setting names. Unknown names are kept, because the target node may know
+// them.
 func ownNames(names []string) []string {
 	own := slices.Clone(names)
 	for i, name := range names {
@@ -59,7 +60,7 @@ func ownNames(names []string) []string {
 	return own
 }
 
-// isOtherName reports whether a config stands under its own name, too. Kafka's tools look for some under Kafka's.
+// isAlias reports whether a config is an alias of a setting that is also listed. Aliases are listed for Kafka's tools.
 func isOtherName(c admin.Config) bool {
 	_, alias, ok := broker.FindSetting(c.Name)
 	return ok && alias != nil
@@ -88,22 +89,22 @@ func (d *dial) settings(use, short string, args cobra.PositionalArgs, all bool) 
 	}
 }
 
-// isOfTopics says whether a name is a config of topics, and not of nodes as well.
+// isTopicOnly reports whether name is a topic config and not also a node setting.
 func isOfTopics(name string) bool {
 	c, ok := controller.TopicConfig(name)
 	return ok && c.Synonym != name
 }
 
-// unknownKey says what may have been meant.
+// unknownKey returns the error for an unknown setting, with a suggestion.
 func unknownKey(name string) error {
 	if isOfTopics(name) {
-		return fmt.Errorf("%s is a config of topics, not of nodes: duolog topic config NAME %s", name, name)
+		return fmt.Errorf("%s is a topic config, not a node setting: duolog topic config NAME %s", name, name)
 	}
 	if f, known := broker.FindForeign(name); known {
-		return fmt.Errorf("a node has no setting %s. %s", name, f.Doc)
+		return fmt.Errorf("%s is not a duolog setting. %s", name, f.Doc)
 	}
 	if near := broker.NearestSetting(name); near != "" {
-		return fmt.Errorf("there is no setting %q; did you mean %q?", name, near)
+		return fmt.Errorf("unknown setting %q; did you mean %q?", name, near)
 	}
 	var similar []string
 	for _, known := range broker.SettingNames() {
@@ -112,20 +113,20 @@ func unknownKey(name string) error {
 		}
 	}
 	if len(similar) > 0 {
-		return fmt.Errorf("there is no setting %q; there are %s", name, strings.Join(similar, ", "))
+		return fmt.Errorf("unknown setting %q; similar settings: %s", name, strings.Join(similar, ", "))
 	}
-	return fmt.Errorf("there is no setting %q; duolog config get lists them all", name)
+	return fmt.Errorf("unknown setting %q; duolog config get lists all settings", name)
 }
 
 func (d *dial) setSettings() *cobra.Command {
 	var everywhere bool
 	cmd := &cobra.Command{
 		Use:   "set KEY=VALUE…",
-		Short: "Change settings of a node while it runs",
-		Long: `Change settings of a node while it runs, or with --all-nodes those of all nodes.
+		Short: "Change settings of a running node",
+		Long: `Change settings of a running node, or of all nodes with --all-nodes.
 
-They hold at once, and over restarts until they are unset. What a node reads only at its start is refused, with a sentence that
-says so.`,
+Changes take effect immediately and persist across restarts until they are unset. Settings that are read only at
+startup are rejected.`,
 		Example: `  duolog config set num.partitions=8 log.level=debug
   duolog config set advertised.listeners=PLAINTEXT://localhost:32781,ROCKETMQ://localhost:32782`,
 		Args:              atLeast("KEY=VALUE"),
@@ -138,7 +139,7 @@ says so.`,
 			return d.changeSettings(cmd, everywhere, admin.Changes(values, nil))
 		},
 	}
-	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "on all nodes of the cluster; what is set on one of them beats it there")
+	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "set the cluster-wide value; per-node values override it")
 	return cmd
 }
 
@@ -146,19 +147,19 @@ func (d *dial) unsetSettings() *cobra.Command {
 	var everywhere bool
 	cmd := &cobra.Command{
 		Use:               "unset KEY…",
-		Short:             "Take back what was set while nodes run",
+		Short:             "Remove dynamic settings",
 		Example:           "  duolog config unset num.partitions",
-		Args:              atLeast("a setting's name"),
+		Args:              atLeast("a setting name"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.changeSettings(cmd, everywhere, admin.Changes(nil, args))
 		},
 	}
-	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "what was set on all nodes")
+	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "remove the cluster-wide value")
 	return cmd
 }
 
-// changeSettings changes settings and shows what holds now.
+// changeSettings applies changes and prints the resulting values.
 func (d *dial) changeSettings(cmd *cobra.Command, everywhere bool, changes []admin.ConfigChange) error {
 	var names []string
 	for _, c := range changes {
@@ -170,13 +171,13 @@ func (d *dial) changeSettings(cmd *cobra.Command, everywhere bool, changes []adm
 		}
 		configs, err := c.NodeConfigs(ctx, ownNames(names)...)
 		if err != nil {
-			return fmt.Errorf("the settings were changed, but: %w", err)
+			return fmt.Errorf("the settings were changed, but cannot be read back: %w", err)
 		}
 		return d.printConfigs(cmd.OutOrStdout(), configs, true)
 	})
 }
 
-// explained is all that is known about a setting.
+// explanation is the output of duolog config explain.
 type explained struct {
 	Name       string   `json:"name"`
 	Meaning    string   `json:"meaning"`
@@ -185,20 +186,20 @@ type explained struct {
 	Default    string   `json:"default"`
 	Holds      string   `json:"changeHolds"`
 	OtherNames []string `json:"otherNames,omitempty"`
-	Value      *string  `json:"value"` // nil: no node was asked
+	Value      *string  `json:"value"` // nil if no node responded
 	SetBy      string   `json:"setBy,omitempty"`
-	Given      string   `json:"whenGiven,omitempty"` // of a setting that only Kafka or RocketMQ have: what a node does about it
+	Given      string   `json:"whenGiven,omitempty"` // how a Kafka-only or RocketMQ-only setting is handled
 }
 
 func (d *dial) explainSetting() *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain KEY",
-		Short: "Say what a setting means, what it is now, and who set it",
-		Long: `Say what a setting means, which values it takes, what holds without it, when a change takes effect, what it is now on the node, and
-who set it. Without a node the last two are left out. Of a setting that Kafka or RocketMQ have and duolog does not, say what holds in
-its place.`,
+		Short: "Describe a setting, its current value and its source",
+		Long: `Describe a setting: its meaning, allowed values and default, when a change takes effect, and its current value and
+source. The last two require a running node. For a Kafka or RocketMQ setting that duolog does not have, describe what
+duolog does instead.`,
 		Example:           "  duolog config explain log.retention.ms\n  duolog config explain fileReservedTime\n  duolog config explain min.insync.replicas",
-		Args:              exactly("a setting's name"),
+		Args:              exactly("a setting name"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, _, ok := broker.FindSetting(args[0])
@@ -221,7 +222,7 @@ its place.`,
 				return err
 			})
 			if err != nil {
-				fmt.Fprintln(cmd.ErrOrStderr(), "what it is now is not known:", err)
+				fmt.Fprintln(cmd.ErrOrStderr(), "current value unavailable:", err)
 			}
 			return d.print(cmd.OutOrStdout(), e, e.write)
 		},
@@ -238,9 +239,9 @@ func (e explained) write(w writer) error {
 	}
 	line("allowed", e.Allowed)
 	line("default", strings.TrimSpace(e.Default+" "+e.Unit))
-	line("also called", strings.Join(e.OtherNames, ", "))
+	line("aliases", strings.Join(e.OtherNames, ", "))
 	line("takes effect", e.Holds)
-	line("when it is given", e.Given)
+	line("if specified", e.Given)
 	if e.Value != nil {
 		line("now", strings.TrimSpace(*e.Value+" "+e.Unit))
 		line("set by", e.SetBy)

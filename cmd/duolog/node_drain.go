@@ -19,14 +19,14 @@ func (d *dial) drainNode() *cobra.Command {
 	var cancel bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Move a node's replicas and its vote to other nodes, so that it can be stopped for good",
+		Short: "Move a node's replicas and its vote to other nodes, so that it can be decommissioned",
 		Long: `Move a node's replicas and its vote in the metadata quorum to other nodes, and wait until nothing depends on the node.
 That includes RocketMQ clients, which refresh their routes every 30 seconds.
 
 Afterwards stop the node and run "duolog node remove". The drain continues if this command is interrupted; run it again to
 keep waiting. A drained node receives no replicas until the drain is cancelled.`,
 		Example: "  duolog node drain 2\n  duolog node drain 2 --cancel",
-		Args:    exactly("a node's id"),
+		Args:    exactly("a node id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := nodeID(args[0])
 			if err != nil {
@@ -48,7 +48,7 @@ keep waiting. A drained node receives no replicas until the drain is cancelled.`
 				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s stay on node %d\n", count(partitions, "partition"), id)
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s of node %d on their way to other nodes\n", count(partitions, "partition"), id)
+			fmt.Fprintf(cmd.OutOrStdout(), "moving %s from node %d to other nodes\n", count(partitions, "partition"), id)
 			if wait <= 0 {
 				return nil
 			}
@@ -56,7 +56,7 @@ keep waiting. A drained node receives no replicas until the drain is cancelled.`
 		},
 	}
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "keep the replicas that have not left yet, and accept new ones again")
-	cmd.Flags().DurationVar(&wait, "wait", time.Hour, "how long to wait until the node can be stopped; 0: not at all")
+	cmd.Flags().DurationVar(&wait, "wait", time.Hour, "how long to wait until the node can be stopped; 0 returns immediately")
 	return cmd
 }
 
@@ -87,8 +87,8 @@ func (d *dial) awaitDrained(cmd *cobra.Command, id image.NodeID, wait time.Durat
 
 const pollInterval = 500 * time.Millisecond
 
-// poll calls check until it waits for nothing, and shows on standard error what it is waiting for. Elections and
-// restarts are normal during a long operation, so errors that a retry may cure do not end it.
+// poll calls check until it returns an empty wait reason, and prints each new reason to standard error. Elections and
+// restarts are normal during a long operation, so retriable errors do not stop it.
 func (d *dial) poll(cmd *cobra.Command, wait time.Duration, check func(context.Context, *admin.Client) (string, error)) error {
 	for until, shown := time.Now().Add(wait), ""; ; {
 		waiting, connected := "", false

@@ -9,9 +9,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// People come with the words of other tools. What means the same works; what is said otherwise here gets a sentence that says how.
+// Commands and flags known from other tools are accepted as aliases where the meaning is the same. Otherwise the error
+// explains the duolog syntax.
 
-// otherVerbs are called by these names elsewhere, and take the same arguments.
+// commandAliases lists the names that other tools use for commands with the same arguments.
 var otherVerbs = map[string][]string{
 	"duolog start": {"run", "serve", "server"}, "duolog health": {"status", "ping"},
 	"duolog produce": {"send", "publish"}, "duolog tail": {"consume", "subscribe", "cat"},
@@ -22,7 +23,7 @@ var otherVerbs = map[string][]string{
 	"list": {"ls"}, "describe": {"show", "info"}, "delete": {"rm", "remove"}, "create": {"add", "new"}, "alter": {"update", "set"},
 }
 
-// takeOtherVerbs gives a command's verbs their other names, but for those that another verb has.
+// addAliases adds aliases to cmd's subcommands, except those that are the name of a sibling.
 func takeOtherVerbs(cmd *cobra.Command) {
 	taken := map[string]bool{}
 	for _, c := range cmd.Commands() {
@@ -35,35 +36,35 @@ func takeOtherVerbs(cmd *cobra.Command) {
 	}
 }
 
-// otherFlag is the name that a flag of another tool has here.
+// normalizeFlag maps a flag of another tool to duolog's name for it.
 func otherFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	switch name {
 	case "bootstrap-server", "bootstrap-servers", "broker-list", "brokers":
 		name = "bootstrap"
-	case "queues": // RocketMQ's word
+	case "queues": // RocketMQ's term
 		name = "partitions"
 	}
 	return pflag.NormalizedName(name)
 }
 
-// otherFlags say how to do here what a flag of another tool does; %s is the command.
+// flagHints explains the duolog syntax for flags of other tools. %s is the command.
 var otherFlags = map[string]string{
-	"topic":              "the topic's name stands behind the verb: %s NAME",
-	"group":              "the group's name stands behind the verb: %s NAME",
-	"execute":            "it is not needed: only --dry-run keeps a command from doing what it says",
-	"replication-factor": "leave it out: every topic has a replica on each node of its shard",
-	"from-beginning":     "-n says how many messages to show that are there already",
-	"zookeeper":          "there is none; --bootstrap takes the address of any node",
-	"create":             "it is a verb here: duolog topic create NAME",
-	"list":               "it is a verb here: %s list",
-	"describe":           "it is a verb here: %s describe NAME",
-	"delete":             "it is a verb here: %s delete NAME",
-	"alter":              "it is a verb here: %s alter NAME",
-	"password":           "a file keeps it out of the shell's history: --password-file FILE, or - for standard input",
-	"reset-offsets":      "it is a verb here: duolog group reset NAME",
+	"topic":              "pass the topic name as an argument: %s NAME",
+	"group":              "pass the group name as an argument: %s NAME",
+	"execute":            "omit it: commands are executed unless --dry-run is given",
+	"replication-factor": "omit it: every topic has a replica on each node of its shard",
+	"from-beginning":     "use -n to set the number of existing messages to show",
+	"zookeeper":          "duolog does not use ZooKeeper; --bootstrap takes the address of any node",
+	"create":             "use the subcommand: duolog topic create NAME",
+	"list":               "use the subcommand: %s list",
+	"describe":           "use the subcommand: %s describe NAME",
+	"delete":             "use the subcommand: %s delete NAME",
+	"alter":              "use the subcommand: %s alter NAME",
+	"password":           "to keep it out of the shell history, use --password-file FILE, or - for standard input",
+	"reset-offsets":      "use the subcommand: duolog group reset NAME",
 }
 
-// sayOtherwise says how to do here what an unknown flag does elsewhere; "" if that is not known.
+// flagHint returns the hint for a flag of another tool, or "" if there is none.
 func sayOtherwise(cmd *cobra.Command, flag string) string {
 	sentence := otherFlags[flag]
 	if strings.Contains(sentence, "%s") {

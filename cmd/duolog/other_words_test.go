@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// TestWordsOfOtherTools: a verb by another name works, and what is said otherwise here gets a sentence that says how.
+// TestAliasesAndHints checks that command aliases work, and that flags of other tools produce a hint.
 func TestWordsOfOtherTools(t *testing.T) {
 	for line, want := range map[string]string{
 		"--version": "duolog ", "consume --help": "duolog tail TOPIC", "status --help": "duolog health", "topics ls --help": "List all topics",

@@ -15,14 +15,14 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-// table writes columns for people. Strings in it are names that somebody else may have chosen; they can neither add lines nor
-// columns, nor command the terminal.
+// table writes aligned columns. Strings may be untrusted names, so they are escaped: they cannot add lines or columns
+// or send terminal control sequences.
 type table struct {
 	columns *tabwriter.Writer
-	out     *bufio.Writer // columns writes each cell by itself
+	out     *bufio.Writer // buffers the cell-by-cell writes of columns
 }
 
-// whole is a string that a table never shortens; made is one whose parts are printable already.
+// untruncated is a string that a table never shortens. preescaped is a string that is already printable.
 type (
 	whole string
 	made  string
@@ -55,13 +55,13 @@ func (t *table) row(values ...any) {
 	t.line(cells)
 }
 
-// line leaves errors to flush.
+// line writes a row. Errors are reported by flush.
 func (t *table) line(cells []string) { fmt.Fprintln(t.columns, strings.Join(cells, "\t")) }
 
 func (t *table) flush() error { return errors.Join(t.columns.Flush(), t.out.Flush()) }
 
-// writeJSON writes a value as JSON, with line ends if indent is not empty. Characters that terminals obey are escaped, also those
-// that JSON itself would let stand.
+// writeJSON writes value as JSON, on multiple lines if indent is not empty. Terminal control characters are escaped,
+// including those that JSON allows unescaped.
 func writeJSON(w writer, value any, indent string) error {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -73,7 +73,7 @@ func writeJSON(w writer, value any, indent string) error {
 	return err
 }
 
-// escapeControls escapes control and format characters beyond ASCII's first ones, which can stand in strings alone.
+// escapeControls escapes control and format characters from U+007F on. In JSON they can only occur inside strings.
 func escapeControls(b []byte) []byte {
 	obeyed := func(r rune) bool { return r >= 0x7f && unicode.In(r, unicode.Cc, unicode.Cf) }
 	if !bytes.ContainsFunc(b, obeyed) {

@@ -12,17 +12,17 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// wicked are names that a client may give itself or its group.
+// hostileNames are client or group names that could break terminal output.
 var wicked = []string{"a\nb", "a\tb", "\x1b[2J", "\u009b2J", "caf\xe9", "abc\u202edef", strings.Repeat("語", 10_000), "\r"}
 
-// obeyed finds the first character that a terminal would obey.
+// indexControl returns the index of the first terminal control character.
 func obeyed(shown string) int {
 	return strings.IndexFunc(shown, func(r rune) bool {
 		return r != '\n' && unicode.In(r, unicode.Cc, unicode.Cf)
 	})
 }
 
-// TestNamesStayText: a name makes no lines or columns in a table or the log, and says nothing to the terminal.
+// TestNamesAreEscaped checks that a name cannot add lines or columns to a table or the log, or control the terminal.
 func TestNamesStayText(t *testing.T) {
 	for _, name := range wicked {
 		var b strings.Builder
@@ -50,7 +50,7 @@ func TestNamesStayText(t *testing.T) {
 	}
 }
 
-// TestTablesAreWrittenWhole: a table of many rows is not written cell by cell.
+// TestTableWritesAreBuffered checks that a large table is not written cell by cell.
 func TestTablesAreWrittenWhole(t *testing.T) {
 	w := &countingWriter{}
 	table := newTable(w, "A", "B")

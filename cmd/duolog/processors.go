@@ -10,8 +10,9 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// idleProcessors returns a function that says how many processors had nothing to do since it was called last: of the machine, or of those that
-// the control group grants, if that is less. Where the system does not tell, there are always some. One goroutine at a time may call it.
+// idleProcessors returns a function that reports the average number of idle CPUs since its previous call: those of the
+// machine or of the cgroup quota, whichever is lower. If the system provides no data, it reports +Inf. The function is
+// not safe for concurrent use.
 func idleProcessors(fs vfs.FS, clock func() time.Time) func() float64 {
 	idle, own, at := idleTime(fs), ownTime(fs), clock()
 	return func() float64 {
@@ -25,10 +26,10 @@ func idleProcessors(fs vfs.FS, clock func() time.Time) func() float64 {
 	}
 }
 
-// ticksPerSecond are those in which Linux tells times, on every architecture that Go runs on.
+// ticksPerSecond is Linux's USER_HZ on every architecture that Go supports.
 const ticksPerSecond = 100
 
-// seconds adds up fields that are counts of ticks. What is not there, or is no number, counts as 0.
+// seconds sums the given tick-count fields. Missing or invalid fields count as 0.
 func seconds(fields []string, which ...int) (sum float64) {
 	for _, i := range which {
 		if i < len(fields) {
@@ -39,10 +40,11 @@ func seconds(fields []string, which ...int) (sum float64) {
 	return sum
 }
 
-// idleTime is how long the machine's processors had nothing to do, all together: "cpu  user nice system idle iowait …".
+// idleTime returns the total idle time of all CPUs, from the line "cpu user nice system idle iowait …".
 func idleTime(fs vfs.FS) float64 { return seconds(strings.Fields(firstLine(fs, "/proc/stat")), 4, 5) }
 
-// ownTime is the processor time of this process: fields 14 and 15 of a line whose second field is its name, in parentheses.
+// ownTime returns the CPU time of this process: fields 14 and 15 of a line whose second field is the process name in
+// parentheses.
 func ownTime(fs vfs.FS) float64 {
 	line := firstLine(fs, "/proc/self/stat")
 	return seconds(strings.Fields(line[strings.LastIndexByte(line, ')')+1:]), 11, 12)

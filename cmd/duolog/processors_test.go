@@ -15,7 +15,7 @@ import (
 func TestIdleProcessors(t *testing.T) {
 	granted := float64(runtime.GOMAXPROCS(0))
 	for name, c := range map[string]struct {
-		idle, waiting, user, system int // ticks of two seconds
+		idle, waiting, user, system int // ticks in two seconds
 		want                        float64
 	}{
 		"nothing is idle":             {0, 0, 10, 10, 0},
@@ -52,5 +52,5 @@ func write(t *testing.T, fs vfs.FS, file, text string) {
 	if _, err := f.WriteAt([]byte(text), 0); err != nil {
 		t.Fatal(err)
 	}
-	_ = f.Close() // in memory
+	_ = f.Close() // in-memory file
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/internal/charset"
 )
 
-// producing says what to send.
+// produceFlags holds the flags of duolog produce.
 type producing struct {
 	reading
 	key, tag, separator string
@@ -26,32 +26,34 @@ type producing struct {
 	partitioner         string
 }
 
-// maxLineBytes bounds a message that is read as a line.
+// maxLineBytes limits the size of a message read from standard input.
 const maxLineBytes = 32 << 20
 
 func newProduce() *cobra.Command {
 	p := &producing{}
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [MESSAGE…]",
-		Short: "Send messages to a topic; without any, each line of the standard input",
-		Long: `Send messages to a topic; without any, each line of the standard input. Clients of both protocols read them.
+		Short: "Send messages to a topic, from arguments or standard input",
+		Long: `Send messages to a topic. Without MESSAGE arguments, each line of standard input is a message. Clients of both
+protocols can consume them.
 
-Messages with the same key go to the same partition, which is a queue to RocketMQ's clients. Clients differ in which one that is: to keep the order of
-a key, all that write to a topic must place keys alike. --partitioner is murmur2 (Kafka's Java clients, franz-go, kafkajs), crc32 (librdkafka
-and what is built on it, where partitioner=murmur2_random changes it: kcat, confluent-kafka in all languages) or fnv1a (sarama).
+Messages with the same key go to the same partition (a queue in RocketMQ). To preserve per-key order, all producers of
+a topic must use the same partitioner. --partitioner is murmur2 (Kafka's Java client, franz-go, kafkajs), crc32
+(librdkafka and clients built on it, such as kcat and confluent-kafka, unless partitioner=murmur2_random is set) or
+fnv1a (sarama).
 
-A topic that does not exist is made, unless the node is told not to (rocketmq.auto.create.topics.enable).`,
+A missing topic is created unless rocketmq.auto.create.topics.enable is false.`,
 		Example: `  duolog produce orders 'paid' --key order-42 --tag paid
   seq 1000 | duolog produce numbers
   duolog produce reminders 'call Ann' --delay 2h
   printf 'a:1\nb:2\n' | duolog produce pairs --separator :`,
-		Args: atLeast("a topic's name"),
+		Args: atLeast("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !admin.IsPartitioner(p.partitioner) {
-				return fmt.Errorf("%w: --partitioner is %q, allowed is murmur2, crc32 or fnv1a", errUsage, p.partitioner)
+				return fmt.Errorf("%w: invalid --partitioner %q; use murmur2, crc32 or fnv1a", errUsage, p.partitioner)
 			}
 			if p.delay < 0 {
-				return fmt.Errorf("%w: --delay is %v, can't be negative", errUsage, p.delay)
+				return fmt.Errorf("%w: --delay is %v, must not be negative", errUsage, p.delay)
 			}
 			properties, err := keyValues(p.headers)
 			if err != nil {
@@ -61,7 +63,7 @@ A topic that does not exist is made, unless the node is told not to (rocketmq.au
 			if err != nil {
 				return err
 			}
-			defer func() { _ = c.Close() }() // every answer has arrived
+			defer func() { _ = c.Close() }() // all responses have been read
 			producer, err := admin.NewProducer(cmd.Context(), c, args[0], p.partitioner)
 			if err != nil {
 				return err
@@ -80,19 +82,19 @@ A topic that does not exist is made, unless the node is told not to (rocketmq.au
 	}
 	p.flags(cmd)
 	cmd.Flags().StringVarP(&p.key, "key", "k", "", "key of the messages")
-	cmd.Flags().StringVar(&p.tag, "tag", "", "tag, by which RocketMQ's consumers choose")
-	cmd.Flags().StringVar(&p.separator, "separator", "", "what stands between key and body in each message")
-	cmd.Flags().StringArrayVarP(&p.headers, "header", "H", nil, "NAME=VALUE, a header to Kafka's clients and a property to RocketMQ's; may be repeated")
-	cmd.Flags().DurationVar(&p.delay, "delay", 0, "deliver only after this time, such as 90s or 2h")
-	cmd.Flags().Int32Var(&p.queue, "partition", -1, "the partition to send to")
-	cmd.Flags().Int32Var(&p.queue, "queue", -1, "the same as --partition: not the number that the queue has on its broker")
+	cmd.Flags().StringVar(&p.tag, "tag", "", "message tag, used by RocketMQ consumers for filtering")
+	cmd.Flags().StringVar(&p.separator, "separator", "", "separator between key and body in each message")
+	cmd.Flags().StringArrayVarP(&p.headers, "header", "H", nil, "Kafka header or RocketMQ property as NAME=VALUE; can be repeated")
+	cmd.Flags().DurationVar(&p.delay, "delay", 0, "delivery delay, such as 90s or 2h")
+	cmd.Flags().Int32Var(&p.queue, "partition", -1, "target partition")
+	cmd.Flags().Int32Var(&p.queue, "queue", -1, "alias of --partition, not the broker-local queue id (see --broker)")
 	cmd.MarkFlagsMutuallyExclusive("partition", "queue")
-	cmd.Flags().StringVar(&p.partitioner, "partitioner", "murmur2", "how keys choose partitions: murmur2, crc32 or fnv1a")
+	cmd.Flags().StringVar(&p.partitioner, "partitioner", "murmur2", "key partitioner: murmur2, crc32 or fnv1a")
 	cmd.Flags().StringVar(&p.broker, "broker", "", brokerUsage)
 	return cmd
 }
 
-// sender sends one message after the other.
+// sender sends messages one at a time.
 type sender struct {
 	*producing
 	producer   *admin.Producer
@@ -110,7 +112,7 @@ func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return fmt.Errorf("line %d has more than %d bytes", s.sent+1, maxLineBytes)
+		return fmt.Errorf("line %d is longer than %d bytes", s.sent+1, maxLineBytes)
 	}
 	return lines.Err()
 }
@@ -120,7 +122,7 @@ func (s *sender) send(ctx context.Context, body string) error {
 	if s.separator != "" {
 		before, after, ok := strings.Cut(body, s.separator)
 		if !ok {
-			return fmt.Errorf("there is no %q between key and body", s.separator)
+			return fmt.Errorf("missing separator %q between key and body", s.separator)
 		}
 		key, body = before, after
 	}
@@ -133,7 +135,7 @@ func (s *sender) send(ctx context.Context, body string) error {
 		return writeJSON(s.out, at, "")
 	}
 	if s.delay > 0 {
-		_, err = fmt.Fprintf(s.out, "%s: waits for %v\n", at.Topic, s.delay)
+		_, err = fmt.Fprintf(s.out, "%s: delayed by %v\n", at.Topic, s.delay)
 	} else {
 		_, err = fmt.Fprintf(s.out, "%s %d@%d\n", at.Topic, at.Partition, at.Offset)
 	}

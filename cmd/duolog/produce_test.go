@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// TestProduce: what is sent by command is there for readers of both protocols, by key, tag and header, and a topic is made.
+// TestProduce checks that duolog produce creates the topic, and that both protocols read the key, tag and headers.
 func TestProduce(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	rocket, kafka := verbs{t, n.addresses["NAMESRV"]}, verbs{t, n.addresses["PLAINTEXT"]}
 	if got := rocket.ok("produce", "orders", "paid", "--key", "order-42", "--tag", "green", "-H", "source=test", "--queue", "2"); got != "orders 2@0\n" {
 		t.Errorf("produce says %q", got)
 	}
-	for _, v := range []verbs{rocket, kafka} { // either address does
+	for _, v := range []verbs{rocket, kafka} { // either address works
 		if got := v.ok("get", "orders", "--key", "order-42", "-o", "json"); !strings.Contains(got, `"source": "test"`) || !strings.Contains(got, `"tag": "green"`) {
 			t.Errorf("get says %s", got)
 		}
@@ -42,7 +42,7 @@ func TestProduce(t *testing.T) {
 	}
 }
 
-// TestMistakesInCommands: a wrong word is answered with the nearest right one, and exit code 2.
+// TestUsageErrors checks that a misspelled command or flag gets a suggestion and exit code 2.
 func TestMistakesInCommands(t *testing.T) {
 	for _, test := range []struct {
 		line, says string
@@ -60,7 +60,7 @@ func TestMistakesInCommands(t *testing.T) {
 	}
 }
 
-// TestBothVocabularies: a queue is a partition.
+// TestQueuesFlagAlias checks that --queues is an alias of --partitions.
 func TestBothVocabularies(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}
@@ -69,7 +69,7 @@ func TestBothVocabularies(t *testing.T) {
 	}
 }
 
-// TestEveryCommandExplainsItself: help has a sentence, and verbs that take something have an example.
+// TestEveryCommandHasHelp checks that every command has a description, and an example if it takes arguments.
 func TestEveryCommandExplainsItself(t *testing.T) {
 	root := newRoot()
 	if code, stdout, _ := command(t, "completion", "bash"); code != 0 || !strings.Contains(stdout, "duolog") {
@@ -84,7 +84,7 @@ func TestEveryCommandExplainsItself(t *testing.T) {
 	}
 }
 
-// TestNamesAreCompleted: a shell is offered the topics of the node, and settings.
+// TestNamesAreCompleted checks shell completion of topic and setting names.
 func TestNamesAreCompleted(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}

@@ -17,16 +17,16 @@ import (
 func newQuorum() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quorum",
-		Short: "Show the metadata quorum, and say who votes in it",
+		Short: "Show the metadata quorum and change its voters",
 	}
 	d := newDial(cmd)
-	add := &cobra.Command{Use: "add NODE", Short: "Let a node vote that follows the quorum so far", Example: "  duolog quorum add 4"}
-	remove := &cobra.Command{Use: "remove NODE", Short: "Let a voter only follow", Example: "  duolog quorum remove 1"}
+	add := &cobra.Command{Use: "add NODE", Short: "Promote an observer to voter", Example: "  duolog quorum add 4"}
+	remove := &cobra.Command{Use: "remove NODE", Short: "Demote a voter to observer", Example: "  duolog quorum remove 1"}
 	cmd.AddCommand(d.quorumStatus(),
-		d.withNode(add, "votes in the metadata quorum as soon as it has caught up", func(ctx context.Context, c *admin.Client, id int32) error {
+		d.withNode(add, "becomes a voter of the metadata quorum once it has caught up", func(ctx context.Context, c *admin.Client, id int32) error {
 			return c.SetVoter(ctx, id, true)
 		}),
-		d.withNode(remove, "follows the metadata quorum", func(ctx context.Context, c *admin.Client, id int32) error {
+		d.withNode(remove, "is an observer of the metadata quorum", func(ctx context.Context, c *admin.Client, id int32) error {
 			if err := c.SetVoter(ctx, id, false); err != nil {
 				return err
 			}
@@ -43,19 +43,19 @@ func awaitDemotion(ctx context.Context, c *admin.Client, id int32) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("node %d still votes; the change remains pending (see duolog quorum status): %w", id, ctx.Err())
+	return fmt.Errorf("node %d is still a voter; the change remains pending (see duolog quorum status): %w", id, ctx.Err())
 }
 
 func (d *dial) quorumStatus() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show who leads, who votes and who follows, and how far each is",
+		Short: "Show the leader, voters and observers with their replication lag",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				q, err := c.Quorum(ctx)
 				if err != nil && len(q.Voters) == 0 {
-					return fmt.Errorf("the metadata quorum: %w", err)
+					return fmt.Errorf("describing the metadata quorum: %w", err)
 				}
 				printing := d.print(cmd.OutOrStdout(), q, func(w writer) error { return printQuorum(w, &q) })
 				if err != nil {
@@ -67,7 +67,7 @@ func (d *dial) quorumStatus() *cobra.Command {
 	}
 }
 
-// silentVoters are those that nobody hears of.
+// inactiveVoters returns the voters that are not responding.
 func silentVoters(q *admin.Quorum) (nodes []int32) {
 	for _, v := range q.Voters {
 		if !v.Active && v.ID != q.Leader {
@@ -77,11 +77,11 @@ func silentVoters(q *admin.Quorum) (nodes []int32) {
 	return nodes
 }
 
-// nodeNames writes "node 1", or "nodes 1, 2 and 3"; joint is the word before the last.
+// nodeNames formats "node 1" or "nodes 1, 2 and 3"; conjunction precedes the last id.
 func nodeNames(nodes []int32, joint string) string {
 	switch len(nodes) {
 	case 0:
-		return "the nodes that are missing"
+		return "the missing nodes"
 	case 1:
 		return fmt.Sprintf("node %d", nodes[0])
 	}
@@ -99,7 +99,7 @@ func printQuorum(w writer, q *admin.Quorum) error {
 	for _, part := range []struct {
 		role  string
 		nodes []admin.QuorumNode
-	}{{"voter", q.Voters}, {"follows", q.Observers}} {
+	}{{"voter", q.Voters}, {"observer", q.Observers}} {
 		for _, n := range part.nodes {
 			role := part.role
 			if n.ID == q.Leader {

@@ -17,12 +17,12 @@ import (
 func newQuota() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quota",
-		Short: "Set, list and remove limits of what clients take",
-		Long: `Set, list and remove limits of what clients take of each node.
+		Short: "Set, list and remove client quotas",
+		Long: `Set, list and remove client quotas. Quotas apply per node.
 
-WHOM is user:NAME, client-id:NAME, both with a comma between them, or ip:ADDRESS. The name * is for all that have no quota of
-their own. Limits are Kafka's: producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, and
-connection_creation_rate for addresses.`,
+ENTITY is user:NAME, client-id:NAME, both separated by a comma, or ip:ADDRESS. The name * is the default for entities
+without their own quota. The limits are Kafka's: producer_byte_rate, consumer_byte_rate, request_percentage and
+controller_mutation_rate, and connection_creation_rate for addresses.`,
 		Example: `  duolog quota set user:billing producer_byte_rate=1048576
   duolog quota list`,
 	}
@@ -31,13 +31,13 @@ connection_creation_rate for addresses.`,
 	return cmd
 }
 
-// parseEntity reads whom a quota is about.
+// parseEntity parses a quota entity.
 func parseEntity(whom string) (map[string]string, error) {
 	entity := map[string]string{}
 	for part := range strings.SplitSeq(whom, ",") {
 		kind, name, named := strings.Cut(part, ":")
 		if !named || name == "" || !slices.Contains([]string{"user", "client-id", "ip"}, kind) {
-			return nil, fmt.Errorf("%w: %q is nobody; it is user:NAME, client-id:NAME or ip:ADDRESS", errUsage, part)
+			return nil, fmt.Errorf("%w: invalid quota entity %q; use user:NAME, client-id:NAME or ip:ADDRESS", errUsage, part)
 		}
 		if name == "*" {
 			name = ""
@@ -47,7 +47,7 @@ func parseEntity(whom string) (map[string]string, error) {
 	return entity, nil
 }
 
-// entityName writes whom a quota is about as the command line takes it.
+// entityName formats a quota entity in command-line notation.
 func entityName(entity map[string]string) string {
 	var parts []string
 	for _, kind := range slices.Backward(slices.Sorted(maps.Keys(entity))) { // the user first
@@ -62,8 +62,8 @@ func entityName(entity map[string]string) string {
 
 func (d *dial) setQuota() *cobra.Command {
 	return &cobra.Command{
-		Use:   "set WHOM LIMIT=NUMBER...",
-		Short: "Limit what somebody takes",
+		Use:   "set ENTITY LIMIT=NUMBER...",
+		Short: "Set an entity's quota",
 		Example: `  duolog quota set user:billing producer_byte_rate=1048576 consumer_byte_rate=1048576
   duolog quota set 'ip:*' connection_creation_rate=10`,
 		Args: cobra.MinimumNArgs(2),
@@ -83,7 +83,7 @@ func (d *dial) setQuota() *cobra.Command {
 				if err := c.SetQuota(ctx, q); err != nil {
 					return err
 				}
-				return d.say(cmd.OutOrStdout(), q, "%s has the quota %s", text.Escape(args[0]), strings.Join(args[1:], " "))
+				return d.say(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]), strings.Join(args[1:], " "))
 			})
 		},
 	}
@@ -117,8 +117,8 @@ func (d *dial) listQuotas() *cobra.Command {
 
 func (d *dial) removeQuota() *cobra.Command {
 	return &cobra.Command{
-		Use:     "remove WHOM [LIMIT...]",
-		Short:   "Remove limits, or all that somebody has",
+		Use:     "remove ENTITY [LIMIT...]",
+		Short:   "Remove some or all of an entity's limits",
 		Example: "  duolog quota remove user:billing producer_byte_rate",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -145,7 +145,7 @@ func (d *dial) removeQuota() *cobra.Command {
 				if err := c.SetQuota(ctx, admin.Quota{Entity: entity}, gone...); err != nil {
 					return err
 				}
-				return d.say(cmd.OutOrStdout(), map[string]any{"removed": gone}, "%s has no longer the quota %s", text.Escape(args[0]), strings.Join(gone, " "))
+				return d.say(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s", text.Escape(args[0]), strings.Join(gone, " "))
 			})
 		},
 	}

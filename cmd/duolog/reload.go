@@ -12,20 +12,20 @@ import (
 	"github.com/duolog/duolog/internal/ticks"
 )
 
-// reloadInterval is the time between two looks at the settings file. It is read, not watched: notices of changes do not reach
-// containers from every host, and tell nothing of files behind links that are switched.
+// reloadInterval is the polling interval for the configuration file. The file is polled, not watched, because change
+// notifications do not reach containers on every host and miss replaced symlinks.
 const reloadInterval = time.Second
 
-// settingsFile is the file that a node was started with, and how to make options of it and all else that is set.
+// settingsFile is a node's configuration file, with the function that merges it with the other sources.
 type settingsFile struct {
-	name    string // "": there is none
-	regular bool   // it can be read again
-	text    []byte // as it was taken, or refused, last
-	seen    []byte // as it was found last: a file is taken once it has stayed the same for an interval, since it may be half written
+	name    string // empty if there is no file
+	regular bool   // a regular file, which can be read again
+	text    []byte // content last applied or rejected
+	seen    []byte // content last read; applied once unchanged for an interval, to skip partial writes
 	load    func(name string, text []byte) (broker.Options, error)
 }
 
-// openSettingsFile reads the file, if it has a name.
+// openSettingsFile reads the file, unless name is empty.
 func openSettingsFile(name string, load func(name string, text []byte) (broker.Options, error)) (f *settingsFile, err error) {
 	f = &settingsFile{name: name, load: load}
 	if name != "" {
@@ -34,12 +34,12 @@ func openSettingsFile(name string, load func(name string, text []byte) (broker.O
 	return f, err
 }
 
-// follow takes changes of the file until ctx ends.
+// follow reloads the file on changes until ctx is done.
 func (f *settingsFile) follow(ctx context.Context, log *slog.Logger, node *broker.Broker) {
 	for range ticks.Every(ctx, reloadInterval) {
 		text, _, err := readSettingsFile(f.name)
 		if err != nil || bytes.Equal(text, f.text) || !bytes.Equal(text, f.seen) {
-			f.seen = text // nil if the file is gone, which it may be for a moment while it is replaced
+			f.seen = text // nil if the file is missing, e.g. while it is replaced
 			continue
 		}
 		f.text = text
@@ -47,11 +47,11 @@ func (f *settingsFile) follow(ctx context.Context, log *slog.Logger, node *broke
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			log.Error("the settings file has changed and can't be taken; what held before holds on", "file", f.name, "err", err)
+			log.Error("configuration reload failed; keeping the previous settings", "file", f.name, "err", err)
 		case len(later) > 0:
-			log.Warn("the settings file has changed; some of it waits for the next start", "file", f.name, "waits", strings.Join(later, ", "))
+			log.Warn("configuration reloaded; some settings require a restart", "file", f.name, "restart_required", strings.Join(later, ", "))
 		default:
-			log.Info("the settings file has changed, and holds", "file", f.name)
+			log.Info("configuration reloaded", "file", f.name)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// restore makes a data directory of a backup.
+// restore creates a data directory from a backup.
 type restore struct {
 	dial
 	fs        vfs.Disk
@@ -30,10 +30,11 @@ type restore struct {
 	clusterID string
 }
 
-// restoringFile is in a directory as long as a restore is under way; without the identity file no node takes it for its own.
+// restoringFile marks a directory in which a restore is in progress. Until the identity file exists, no node starts
+// from it.
 const restoringFile = "restoring"
 
-// restored is what the verb says.
+// restoreResult is the output of duolog restore.
 type restored struct {
 	Directory string    `json:"directory"`
 	Cluster   string    `json:"cluster"`
@@ -47,30 +48,31 @@ func newRestore() *cobra.Command {
 	r := &restore{}
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP",
-		Short: "Make a node's data directory of a backup",
-		Long: `Make a node's data directory of a backup.
+		Short: "Create a node's data directory from a backup",
+		Long: `Create a node's data directory from a backup.
 
-BACKUP is a directory that duolog backup has made, or the one that has them all: then the newest is taken. Every byte is checked. The node that
-starts on the data directory is the whole cluster, with all topics, records, groups and settings; further nodes join it with empty directories and
-get replicas. However many nodes there were, one is enough to come back.`,
+BACKUP is a backup made by duolog backup, or the parent directory, in which case the newest backup is used. Every byte
+is verified. The node that starts on the data directory forms a single-node cluster with all topics, records, groups
+and settings, regardless of the size of the original cluster. More nodes can then join with empty directories and
+receive replicas.`,
 		Example: "  duolog restore /backups/orders --data-dir /var/lib/duolog\n  duolog start --data-dir /var/lib/duolog",
 		Args:    exactly("a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.node < 0 {
-				return fmt.Errorf("%w: --node-id is %d, it can't be negative", errUsage, r.node)
+				return fmt.Errorf("%w: --node-id is %d, must not be negative", errUsage, r.node)
 			}
 			r.from = args[0]
 			done, err := r.make()
 			if err != nil {
 				return err
 			}
-			return r.say(cmd.OutOrStdout(), done, "%s has %s of cluster %s as it was at %s\nstart it: duolog start --data-dir %[1]s --node-id %[5]d",
+			return r.say(cmd.OutOrStdout(), done, "%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d",
 				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().Format(time.DateTime), done.Node)
 		},
 	}
-	cmd.Flags().StringVar(&r.dataDir, "data-dir", "data", "data directory to make; it must be empty")
-	cmd.Flags().Int32Var(&r.node, "node-id", 1, "id of the node that will run there")
-	cmd.Flags().StringVar(&r.clusterID, "cluster-id", "", "another id for the cluster, if the old one still runs; default: as it was")
+	cmd.Flags().StringVar(&r.dataDir, "data-dir", "data", "data directory to create; must be empty")
+	cmd.Flags().Int32Var(&r.node, "node-id", 1, "id of the node that will use the directory")
+	cmd.Flags().StringVar(&r.clusterID, "cluster-id", "", "new cluster id, for use if the original cluster is still running (default: unchanged)")
 	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "text or json")
 	return cmd
 }
@@ -93,7 +95,7 @@ func (r *restore) make() (*restored, error) {
 		done.Bytes += l.bytes()
 	}
 	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) {
-		return nil, fmt.Errorf("%s has room for %s, the backup has %s: %w", r.dataDir, size(int64(free)), size(done.Bytes), vfs.ErrNoSpace)
+		return nil, fmt.Errorf("%s has %s free, but the backup needs %s: %w", r.dataDir, size(int64(free)), size(done.Bytes), vfs.ErrNoSpace)
 	}
 	metadata, shards, err := planRestore(r.fs, r.from, &facts, restoreTarget{r.dataDir, r.node, r.clusterID})
 	if err != nil {
@@ -131,7 +133,8 @@ type restoreShard struct {
 	log *backupLog
 }
 
-// planRestore reads a backup's metadata and finds the log of every shard. It writes nothing, so a backup ends with it.
+// planRestore reads a backup's metadata and finds the log of every shard. It writes nothing, so duolog backup uses it
+// as a final check.
 func planRestore(fs vfs.FS, from string, facts *backupFacts, to restoreTarget) (*kraft.Restoration, []restoreShard, error) {
 	metadata := &kraft.Restoration{
 		FS: fs, From: path.Join(from, kraft.MetadataDir), Dir: to.dataDir, Node: image.NodeID(to.node),
@@ -146,14 +149,14 @@ func planRestore(fs vfs.FS, from string, facts *backupFacts, to restoreTarget) (
 		name := path.Join(kraft.ShardsDir, fmt.Sprint(s.ID))
 		i := slices.IndexFunc(facts.Logs, func(l backupLog) bool { return l.Log == name })
 		if i < 0 {
-			return nil, nil, fmt.Errorf("%s: the backup lacks shard %s", from, s.Name)
+			return nil, nil, fmt.Errorf("%s: shard %s is missing from the backup", from, s.Name)
 		}
 		shards = append(shards, restoreShard{s, &facts.Logs[i]})
 	}
 	return metadata, shards, nil
 }
 
-// choose finds the backup, the newest if a directory of several is given.
+// choose finds the backup: the newest one if r.from contains several.
 func (r *restore) choose() (backupFacts, error) {
 	if _, err := r.fs.Size(path.Join(r.from, kraft.BackupFile)); errors.Is(err, vfs.ErrNotExist) {
 		names, err := r.fs.List(r.from)
@@ -167,16 +170,16 @@ func (r *restore) choose() (backupFacts, error) {
 			}
 		}
 		if newest == "" {
-			return backupFacts{}, fmt.Errorf("%s has no backup that is whole", r.from)
+			return backupFacts{}, fmt.Errorf("%s contains no complete backup", r.from)
 		}
 		r.from = path.Join(r.from, newest)
 	} else if strings.HasSuffix(path.Clean(r.from), partialSuffix) {
-		return backupFacts{}, fmt.Errorf("%s was not finished: run duolog backup again, or take an older one", r.from)
+		return backupFacts{}, fmt.Errorf("%s is incomplete; run duolog backup again or use an older backup", r.from)
 	}
 	return readBackupFacts(r.fs, r.from)
 }
 
-// claim refuses a directory with anything in it that an interrupted restore has not left.
+// claim marks the data directory as being restored. The directory must be empty or left by an interrupted restore.
 func (r *restore) claim() error {
 	if err := r.fs.MkdirAll(r.dataDir); err != nil {
 		return err
@@ -188,7 +191,7 @@ func (r *restore) claim() error {
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
 	interrupted := slices.Contains(names, restoringFile) && !slices.Contains(names, kraft.IdentityFile)
 	if len(names) > 0 && !interrupted {
-		return fmt.Errorf("%s is not empty: a restore replaces nothing; name another --data-dir, or move away what is there", r.dataDir)
+		return fmt.Errorf("%s is not empty; use another --data-dir or move its contents away", r.dataDir)
 	}
 	if err := vfs.WriteFile(r.fs, path.Join(r.dataDir, restoringFile), []byte("from "+r.from+"\n")); err != nil {
 		return err
@@ -196,11 +199,11 @@ func (r *restore) claim() error {
 	return errors.Join(r.fs.RemoveAll(path.Join(r.dataDir, kraft.ShardsDir)), r.fs.RemoveAll(path.Join(r.dataDir, kraft.MetadataDir)))
 }
 
-// copyLog copies a log's files and compares them with what the backup says of them.
+// copyLog copies a log's files and verifies them against the manifest.
 func (r *restore) copyLog(l *backupLog) error {
 	for _, f := range l.Files {
 		if !cleanName(l.Log) || !cleanName(f.Name) {
-			return fmt.Errorf("the backup names a file %q", path.Join(l.Log, f.Name))
+			return fmt.Errorf("invalid file name %q in the backup", path.Join(l.Log, f.Name))
 		}
 		from, to := path.Join(r.from, l.Log, f.Name), path.Join(r.dataDir, l.Log, f.Name)
 		if err := r.fs.MkdirAll(path.Dir(to)); err != nil {
@@ -217,7 +220,7 @@ func (r *restore) copyLog(l *backupLog) error {
 			return err
 		})
 		if err == nil && (at != f.Bytes || sum != f.CRC) {
-			err = fmt.Errorf("%s is damaged: it has %d bytes with checksum %08x, and had %d with %08x; take an older backup", from, at, sum, f.Bytes, f.CRC)
+			err = fmt.Errorf("%s is corrupt: %d bytes with checksum %08x, expected %d bytes with checksum %08x; use an older backup", from, at, sum, f.Bytes, f.CRC)
 		}
 		if err == nil {
 			err = file.Sync()

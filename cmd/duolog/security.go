@@ -17,35 +17,35 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// securityFlags say how a command connects to a node.
+// securityFlags holds the TLS and authentication flags of a command.
 type securityFlags struct {
 	on, anyone                    bool
 	authorities, certificate, key string
 	login, passwordFile           string
-	password                      string // once it is read: the file may be a pipe
+	password                      string // cached, because the file may be a pipe
 	mechanism                     string
 }
 
 func (s *securityFlags) addSecurity(flags *pflag.FlagSet) {
-	flags.BoolVar(&s.on, "tls", false, "connect by TLS; the other flags of TLS imply it")
-	flags.StringVar(&s.authorities, "tls-ca", "", "file of the authorities whose certificates are trusted, in PEM (default: the system's)")
-	flags.StringVar(&s.certificate, "tls-cert", "", "file of the certificate to show, in PEM")
-	flags.StringVar(&s.key, "tls-key", "", "file of its private key, in PEM (default: that of --tls-cert)")
-	flags.BoolVar(&s.anyone, "tls-insecure", false, "take any certificate: whoever answers may be somebody else")
-	flags.StringVar(&s.login, "login", "", "log in as this user, where Kafka's clients have to")
+	flags.BoolVar(&s.on, "tls", false, "connect with TLS; implied by the other --tls flags")
+	flags.StringVar(&s.authorities, "tls-ca", "", "PEM file with the trusted CA certificates (default: the system's)")
+	flags.StringVar(&s.certificate, "tls-cert", "", "PEM file with the client certificate")
+	flags.StringVar(&s.key, "tls-key", "", "PEM file with the client's private key (default: the --tls-cert file)")
+	flags.BoolVar(&s.anyone, "tls-insecure", false, "skip verification of the server certificate (insecure)")
+	flags.StringVar(&s.login, "login", "", "user name for authentication")
 	flags.StringVar(&s.passwordFile, "login-password-file", "", "file whose first line is the user's password")
 	flags.StringVar(&s.mechanism, "login-mechanism", admin.Mechanisms()[0], strings.Join(admin.Mechanisms(), ", "))
 }
 
-// security reads what the flags name. The error is one of the command line.
+// security builds the connection settings from the flags. Errors are usage errors.
 func (s *securityFlags) security() (*admin.Security, error) {
 	security := &admin.Security{User: s.login, Mechanism: strings.ToUpper(s.mechanism)}
 	switch {
 	case s.login == "":
 	case s.passwordFile == "":
-		return nil, fmt.Errorf("%w: --login needs the password: --login-password-file FILE", errUsage)
+		return nil, fmt.Errorf("%w: --login requires --login-password-file FILE", errUsage)
 	case !slices.Contains(admin.Mechanisms(), security.Mechanism):
-		return nil, fmt.Errorf("%w: --login-mechanism is %q, allowed is %s", errUsage, s.mechanism, strings.Join(admin.Mechanisms(), ", "))
+		return nil, fmt.Errorf("%w: invalid --login-mechanism %q; use one of %s", errUsage, s.mechanism, strings.Join(admin.Mechanisms(), ", "))
 	case s.password == "":
 		var err error
 		if s.password, err = readPassword(strings.NewReader(""), "--login-password-file", s.passwordFile); err != nil {
@@ -63,7 +63,7 @@ func (s *securityFlags) security() (*admin.Security, error) {
 			return nil, fmt.Errorf("%w: --tls-ca: %w", errUsage, err)
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%w: --tls-ca: there is no certificate in %s; it is read as PEM", errUsage, s.authorities)
+			return nil, fmt.Errorf("%w: --tls-ca: no PEM certificate found in %s", errUsage, s.authorities)
 		}
 	}
 	if s.certificate+s.key != "" {
@@ -81,7 +81,7 @@ func (s *securityFlags) security() (*admin.Security, error) {
 	return security, nil
 }
 
-// kafkaAt dials a listener for Kafka's clients.
+// kafkaAt dials a Kafka listener.
 func (d *dial) kafkaAt(ctx context.Context, address string) (*admin.Client, error) {
 	security, err := d.security()
 	if err != nil {
@@ -90,7 +90,7 @@ func (d *dial) kafkaAt(ctx context.Context, address string) (*admin.Client, erro
 	return admin.DialBy(ctx, security, address, "duolog "+version)
 }
 
-// dialer connects to RocketMQ's listeners.
+// dialer returns a dialer for RocketMQ listeners.
 func (d *dial) dialer() (rocketclient.Dialer, error) {
 	security, err := d.security()
 	if err != nil {
@@ -99,7 +99,7 @@ func (d *dial) dialer() (rocketclient.Dialer, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) { return security.Dial(ctx, "tcp", address) }, nil
 }
 
-// toolsDialer connects to listeners for Kafka's clients, for tools that speak RocketMQ's protocol there.
+// toolsDialer returns a dialer that authenticates on Kafka listeners, for RocketMQ requests sent over them.
 func (d *dial) toolsDialer() (rocketclient.Dialer, error) {
 	security, err := d.security()
 	if err != nil {
@@ -110,7 +110,7 @@ func (d *dial) toolsDialer() (rocketclient.Dialer, error) {
 	}, nil
 }
 
-// rocketMQAt dials a listener for RocketMQ's clients.
+// rocketMQAt dials a RocketMQ listener.
 func (d *dial) rocketMQAt(ctx context.Context, address string) (*rocketclient.Client, error) {
 	dialer, err := d.dialer()
 	if err != nil {
@@ -119,7 +119,7 @@ func (d *dial) rocketMQAt(ctx context.Context, address string) (*rocketclient.Cl
 	return d.dialRocketMQ(ctx, dialer, address)
 }
 
-// dialRocketMQ dials as the user who logs in, if there is one.
+// dialRocketMQ dials with the credentials of --login, if set.
 func (d *dial) dialRocketMQ(ctx context.Context, dialer rocketclient.Dialer, address string) (*rocketclient.Client, error) {
 	security, err := d.security()
 	if err != nil {
@@ -128,19 +128,20 @@ func (d *dial) dialRocketMQ(ctx context.Context, dialer rocketclient.Dialer, add
 	return rocketclient.DialAs(ctx, dialer, rocketclient.Identity{AccessKey: security.User, Secret: security.Password}, address)
 }
 
-// speaksTLS is the error of who was asked without TLS and answers by it alone; nil if that is not so.
+// speaksTLS returns an error if the listener at address requires TLS and no TLS flag is set.
 func (d *dial) speaksTLS(ctx context.Context, address string) error {
 	security, err := d.security()
 	if err != nil || security.TLS != nil || !admin.SpeaksTLS(ctx, address) {
 		return nil
 	}
-	return fmt.Errorf("%s: %w: connect by --tls, with --tls-ca FILE where its authority is your own", address, admin.ErrTLS)
+	return fmt.Errorf("%s: %w: use --tls, or --tls-ca FILE for a private CA", address, admin.ErrTLS)
 }
 
-// webClient asks nodes how they are. Whose certificate a node shows does not matter then, and few are for the address by which it is asked.
+// webClient performs health checks. It skips certificate verification: the node's identity does not matter here, and
+// certificates rarely cover the dialed address.
 var webClient = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 
-// webAddress is the URL of an HTTP listener's address, which may be one already.
+// webAddress returns the URL for an HTTP address, which may already be a URL.
 func webAddress(address string) string {
 	if strings.Contains(address, "://") {
 		return address

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Prefixes of the environment's variables that are settings.
+// Prefixes of the environment variables that are settings.
 const (
 	ownPrefix      = "DUOLOG_"
 	fallbackPrefix = "DUOLOG_FALLBACK_"
@@ -18,10 +18,10 @@ const (
 	bitnamiPrefix  = "KAFKA_CFG_" // as in Bitnami's
 )
 
-// clusterVariables name the cluster that a container of Kafka's images founds. A data directory that has one keeps it.
+// clusterVariables set the id of a new cluster, as in Kafka's images. An existing data directory keeps its id.
 var clusterVariables = []string{"CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CFG_CLUSTER_ID"}
 
-// newClusterID is what the environment calls a cluster that is founded; "" if it does not say.
+// newClusterID returns the id for a new cluster from the environment, or "".
 func newClusterID(environ []string) string {
 	for _, e := range environ {
 		if variable, value, _ := strings.Cut(e, "="); slices.Contains(clusterVariables, variable) && value != "" {
@@ -37,20 +37,20 @@ func environment(prefix, name string) string {
 	return prefix + strings.ToUpper(spell.Replace(name))
 }
 
-// unspelled is the name that Kafka's images make of a variable without its prefix.
+// settingNameOf converts a variable name without its prefix to a setting name, as Kafka's images do.
 func unspelled(bare string) string {
 	return strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(bare))
 }
 
-// variables knows what the variables of the environment are called that are settings.
+// variables indexes the environment variable names of all settings.
 type variables struct {
-	names   map[string]string // of settings, by their spelling without a prefix
-	spelled []string          // the same with our prefix
+	names   map[string]string // setting names by unprefixed variable name
+	spelled []string          // variable names with the prefix DUOLOG_
 }
 
-// readEnvironment takes DUOLOG_… and KAFKA_… variables. An unknown DUOLOG_ variable is an error; the prefix KAFKA_ is shared
-// with other programs, so there only what is nearly a setting's name is taken for a mistake. Settings that only Kafka has are judged
-// as in a file.
+// readEnvironment reads the DUOLOG_… and KAFKA_… variables. An unknown DUOLOG_ variable is an error. Other programs
+// also use the prefix KAFKA_, so an unknown KAFKA_ variable is an error only if it is close to a setting's name.
+// Kafka-only settings are treated as in a file.
 func readEnvironment(environ []string) ([]broker.GivenSetting, error) {
 	known := variables{names: map[string]string{}}
 	for _, name := range broker.SettingNames() {
@@ -83,12 +83,12 @@ func readEnvironment(environ []string) ([]broker.GivenSetting, error) {
 	return given, nil
 }
 
-// setting is the name by which a variable's setting is known. A variable that is none keeps its own.
+// setting returns the setting name for a variable, or the variable's own name if it is not a setting.
 func (v *variables) setting(variable, prefix, bare string) (string, error) {
 	if name, ok := v.names[bare]; ok {
 		return name, nil
 	}
-	if name := unspelled(bare); isSetting(name) { // of one listener
+	if name := unspelled(bare); isSetting(name) { // a per-listener setting
 		return name, nil
 	}
 	isOwn := prefix == ownPrefix || prefix == fallbackPrefix
@@ -108,13 +108,13 @@ func isSetting(name string) bool {
 	return ok
 }
 
-// clientNames are what Kafka's clients are told, and no broker is: programs that share their environment with the node have them.
+// clientNames are Kafka client settings, which may be set for programs that share the node's environment.
 var clientNames = []string{
 	"security.protocol", "sasl.mechanism", "sasl.mechanisms", "sasl.username", "sasl.password",
 	"ssl.ca.location", "ssl.certificate.location", "ssl.key.location",
 }
 
-// isGiven reports whether a variable says something. Compose files leave those empty that nobody has set.
+// isGiven reports whether a variable counts as set. Compose files pass unset variables as empty.
 func isGiven(name, value string) bool {
 	if strings.TrimSpace(value) != "" {
 		return true
@@ -123,8 +123,8 @@ func isGiven(name, value string) bool {
 	return ok && slices.Contains(s.Choices, "")
 }
 
-// Variables that tell a container where others are. Kubernetes sets them for each service of the namespace, and Docker for each link, so that
-// a service named duolog, duolog-kafka or kafka makes names that begin as settings do.
+// Service discovery variables. Kubernetes sets them for each service in the namespace and Docker for each link, so a
+// service named duolog, duolog-kafka or kafka produces variables with the prefixes of settings.
 var (
 	linkHost    = regexp.MustCompile(`_SERVICE_HOST$`)
 	linkPort    = regexp.MustCompile(`_SERVICE_PORT(_[A-Z0-9_]+)?$`)
@@ -141,7 +141,7 @@ func isLink(variable, value string) bool {
 		strings.HasSuffix(variable, "_NAME") && linkName.MatchString(value)
 }
 
-// isMisspelled reports whether a variable is so near to a setting's that it is hardly another one.
+// isMisspelled reports whether a variable is within edit distance 2 of a setting's variable.
 func isMisspelled(variable string, spelled []string) bool {
 	_, near := image.NearestWithin(2, variable, slices.Values(spelled))
 	return near
@@ -149,7 +149,7 @@ func isMisspelled(variable string, spelled []string) bool {
 
 func unknownVariable(name, prefix string, spelled []string) error {
 	if n := broker.Nearest(ownPrefix+strings.TrimPrefix(name, prefix), spelled); n != "" {
-		return fmt.Errorf("unknown environment variable %q; nearest %q", name, prefix+strings.TrimPrefix(n, ownPrefix))
+		return fmt.Errorf("unknown environment variable %q; did you mean %q?", name, prefix+strings.TrimPrefix(n, ownPrefix))
 	}
 	return fmt.Errorf("unknown environment variable %q", name)
 }

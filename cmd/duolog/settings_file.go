@@ -23,37 +23,37 @@ import (
 	"github.com/duolog/duolog/internal/properties"
 )
 
-// maxConfigBytes bounds a settings file.
+// maxConfigBytes limits the size of a configuration file.
 const maxConfigBytes = 1 << 20
 
-// readSettingsFile returns the bytes of a file, which may be a pipe. Regular says whether it can be read again.
+// readSettingsFile returns the contents of a file, which may be a pipe. regular reports whether it can be read again.
 func readSettingsFile(name string) (file []byte, regular bool, err error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return nil, false, fmt.Errorf("settings file: %w", err)
+		return nil, false, fmt.Errorf("configuration file: %w", err)
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	info, err := f.Stat()
 	if err != nil {
-		return nil, false, fmt.Errorf("settings file: %w", err)
+		return nil, false, fmt.Errorf("configuration file: %w", err)
 	}
 	if info.IsDir() {
-		return nil, false, fmt.Errorf("settings file: %s is a directory; name the file in it", name)
+		return nil, false, fmt.Errorf("configuration file: %s is a directory", name)
 	}
 	file, err = io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
 	if err == nil && len(file) > maxConfigBytes {
-		err = fmt.Errorf("%s has more than %d bytes", name, maxConfigBytes)
+		err = fmt.Errorf("%s is larger than %d bytes", name, maxConfigBytes)
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("settings file: %w", err)
+		return nil, false, fmt.Errorf("configuration file: %w", err)
 	}
 	return file, info.Mode().IsRegular(), nil
 }
 
-// parseSettings returns the assignments of a file. A nested YAML key and one with dots are the same.
+// parseSettings returns the assignments in a file. Nested YAML keys are equivalent to dotted keys.
 //
-// Two of viper's habits are worked around: it splits keys at ".", so another delimiter is set; it folds keys to lower case, so names
-// are compared without regard to case everywhere.
+// Two viper behaviors are worked around: it splits keys at ".", so another delimiter is set; and it lowercases keys, so
+// names are compared case-insensitively everywhere.
 func parseSettings(name string, file []byte) ([]properties.Property, error) {
 	text := strings.Map(typed, charset.Decode(file))
 	form := settingsForm(name, text)
@@ -67,7 +67,7 @@ func parseSettings(name string, file []byte) ([]properties.Property, error) {
 	v := viper.NewWithOptions(viper.KeyDelimiter("\x00"), viper.WithDecoderRegistry(decoders{viper.NewCodecRegistry()}))
 	v.SetConfigType(form)
 	if err := v.ReadConfig(strings.NewReader(text)); err != nil {
-		return nil, fmt.Errorf("%s: it is read as %s: %s", name, strings.ToUpper(form), strings.ReplaceAll(unwrapped(err).Error(), "\n", " "))
+		return nil, fmt.Errorf("%s: cannot parse as %s: %s", name, strings.ToUpper(form), strings.ReplaceAll(unwrapped(err).Error(), "\n", " "))
 	}
 	all, err := flatten("", v.AllSettings())
 	if err != nil {
@@ -81,7 +81,7 @@ func parseSettings(name string, file []byte) ([]properties.Property, error) {
 	return all, nil
 }
 
-// unwrapped is what the reader of a form has said.
+// unwrapped returns the parser's error without viper's wrapper.
 func unwrapped(err error) error {
 	if parsing := new(viper.ConfigParseError); errors.As(err, parsing) && parsing.Unwrap() != nil {
 		return parsing.Unwrap()
@@ -89,8 +89,8 @@ func unwrapped(err error) error {
 	return err
 }
 
-// typed is a letter as it was meant: what looks like a blank is one, and marks that nobody sees, which come along when a line is copied from
-// a page, are left out.
+// normalizeRune maps Unicode spaces to ' ' and drops invisible characters, which often come from text copied from a web
+// page.
 func typed(r rune) rune {
 	switch {
 	case r == '\n' || r == '\t':
@@ -103,8 +103,8 @@ func typed(r rune) rune {
 	return r
 }
 
-// settingsForm says how a file is written, by its name ("node.yaml.bak" is YAML) or, where that says nothing, by its beginning. Empty is
-// .properties, which broker.conf is, too.
+// settingsFormat detects a file's format from its extensions ("node.yaml.bak" is YAML) or else from its first
+// characters. "" means .properties, which includes broker.conf.
 func settingsForm(name, text string) string {
 	endings := strings.Split(strings.ToLower(path.Base(name)), ".")[1:]
 	for _, ending := range slices.Backward(endings) {
@@ -126,13 +126,13 @@ func settingsForm(name, text string) string {
 	return ""
 }
 
-// A scalar is a value as the file has it: a number keeps its digits, so that 1.10 is no 1.1 and 604800000 no 6.048e+08.
+// A scalar is a value's literal text in the file, so that 1.10 does not become 1.1 or 604800000 become 6.048e+08.
 type scalar struct {
 	text string
 	line int
 }
 
-// decoders are viper's, but for YAML and JSON, whose values come as [scalar].
+// decoders overrides viper's YAML and JSON decoders with ones that return values as [scalar].
 type decoders struct{ viper.DecoderRegistry }
 
 func (d decoders) Decoder(form string) (viper.Decoder, error) {
@@ -153,11 +153,11 @@ func decodeYAML(file []byte, into map[string]any) error {
 	var document yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(file))
 	if err := d.Decode(&document); err != nil {
-		if errors.Is(err, io.EOF) { // nothing but comments
+		if errors.Is(err, io.EOF) { // the file has only comments
 			return nil
 		}
 		if tab := tabbed.FindIndex(file); tab != nil {
-			return fmt.Errorf("line %d begins with a tab, and YAML indents by blanks alone", 1+bytes.Count(file[:tab[0]], []byte("\n")))
+			return fmt.Errorf("line %d starts with a tab; YAML must be indented with spaces", 1+bytes.Count(file[:tab[0]], []byte("\n")))
 		}
 		return err
 	}
@@ -166,27 +166,27 @@ func decodeYAML(file []byte, into map[string]any) error {
 		return nil
 	}
 	if root.Kind != yaml.MappingNode {
-		return fmt.Errorf("line %d: there is no key with a value, as \"num.partitions: 4\"", root.Line)
+		return fmt.Errorf("line %d: expected a key and a value, such as \"num.partitions: 4\"", root.Line)
 	}
-	if err := document.Decode(&map[string]any{}); err != nil { // it finds what is given twice, and anchors that lead to themselves
+	if err := document.Decode(&map[string]any{}); err != nil { // detects duplicate keys and cyclic anchors
 		return err
 	}
 	if next := new(yaml.Node); !errors.Is(d.Decode(next), io.EOF) {
-		return fmt.Errorf("line %d: a second document begins, and settings are one", next.Line)
+		return fmt.Errorf("line %d: multiple YAML documents are not supported", next.Line)
 	}
 	fillYAML(into, root)
 	return nil
 }
 
-// tabbed is a line that begins with a tab.
+// tabbed matches a line that is indented with a tab.
 var tabbed = regexp.MustCompile(`(?m)^ *\t`)
 
-// fillYAML adds the keys of a node. A key that is there beats one that is merged.
+// fillYAML adds the keys of a node. Explicit keys override merged ones.
 func fillYAML(into map[string]any, n *yaml.Node) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	if n.Kind == yaml.SequenceNode { // of what is merged
+	if n.Kind == yaml.SequenceNode { // a list of mappings to merge
 		for _, one := range n.Content {
 			fillYAML(into, one)
 		}
@@ -235,17 +235,17 @@ func decodeJSON(file []byte, into map[string]any) error {
 	line := func() int { return 1 + bytes.Count(file[:d.InputOffset()], []byte("\n")) }
 	value, err := jsonValue(d, line)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("it ends before its last brace")
+		err = errors.New("missing closing brace")
 	}
 	if err == nil && d.More() {
-		err = errors.New("something follows the last brace")
+		err = errors.New("unexpected data after the closing brace")
 	}
 	if err != nil {
 		return fmt.Errorf("line %d: %w", line(), err)
 	}
 	all, ok := value.(map[string]any)
 	if !ok {
-		return errors.New(`it is no object, as {"num.partitions": 4} is one`)
+		return errors.New(`expected an object, such as {"num.partitions": 4}`)
 	}
 	maps.Copy(into, all)
 	return nil
@@ -278,9 +278,9 @@ func jsonValue(d *json.Decoder, line func() int) (any, error) {
 			if err != nil {
 				return nil, err
 			}
-			name := key.(string) // the decoder takes nothing else
+			name := key.(string) // object keys are always strings
 			if _, twice := below[name]; twice {
-				return nil, fmt.Errorf("%q is given twice", name)
+				return nil, fmt.Errorf("duplicate key %q", name)
 			}
 			if below[name], err = jsonValue(d, line); err != nil {
 				return nil, err
@@ -292,7 +292,7 @@ func jsonValue(d *json.Decoder, line func() int) (any, error) {
 	return scalar{fmt.Sprint(token), line()}, nil
 }
 
-// flatten writes a tree of keys as dotted keys, sorted; a list becomes a comma-separated value.
+// flatten converts a tree of keys to sorted dotted keys. A list becomes a comma-separated value.
 func flatten(prefix string, tree map[string]any) ([]properties.Property, error) {
 	var all []properties.Property
 	for key, value := range tree {
@@ -315,15 +315,15 @@ func flatten(prefix string, tree map[string]any) ([]properties.Property, error) 
 	return all, nil
 }
 
-// plain writes a value as text, a list with commas between its items, and tells its line; 0: it is not known.
+// plain formats a value as text, joining lists with commas, and returns its line number, or 0 if unknown.
 func plain(value any) (text string, line int, err error) {
 	switch value := value.(type) {
 	case scalar:
 		return value.text, value.line, nil
-	case float64: // of TOML
+	case float64: // from TOML
 		return strconv.FormatFloat(value, 'f', -1, 64), 0, nil
 	case map[string]any:
-		return "", 0, errors.New("a list may hold texts and numbers, and not further keys")
+		return "", 0, errors.New("a list may contain only strings and numbers")
 	case []any:
 		items := make([]string, len(value))
 		for i := range value {
@@ -338,7 +338,7 @@ func plain(value any) (text string, line int, err error) {
 	return fmt.Sprint(value), 0, nil
 }
 
-// lineOf finds the line that names the last part of a dotted key, or 0.
+// lineOf returns the number of the line that starts with a dotted key or its last part, or 0.
 func lineOf(text, key string) int {
 	last := key[strings.LastIndexByte(key, '.')+1:]
 	for i, line := range strings.Split(text, "\n") {

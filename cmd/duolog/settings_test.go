@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// TestSettingsByCommand: a setting is explained, changed while the node runs, and kept over a restart.
+// TestConfigCommands explains a setting, changes it at run time, and checks that it persists across a restart.
 func TestSettingsByCommand(t *testing.T) {
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "server.properties")
 	writeFile(t, file, "# mine\nnum.partitions=6\n")
@@ -56,7 +56,7 @@ func TestSettingsByCommand(t *testing.T) {
 	v.fails(2, "KEY=VALUE", "config", "set", "num.partitions")
 }
 
-// TestSettingsOfTheLogsChange: how the node writes its commitlog and its own log, and what RocketMQ's clients call the cluster.
+// TestDynamicLogSettings changes the settings for the commitlog, for logging, and for the RocketMQ cluster name.
 func TestSettingsOfTheLogsChange(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts, "--message-max-bytes", "1000000", "--log-segment-bytes", "5000000")
@@ -97,7 +97,7 @@ func TestSettingsOfTheLogsChange(t *testing.T) {
 	}
 }
 
-// TestASettingIsExplainedWithoutANode: nothing has to run to learn what a setting means.
+// TestConfigExplainWithoutNode checks that config explain works without a running node.
 func TestASettingIsExplainedWithoutANode(t *testing.T) {
 	code, stdout, stderr := command(t, "config", "explain", "flush", "--bootstrap", "127.0.0.1:1")
 	if code != 0 || !strings.Contains(stdout, "sync, async") || !strings.Contains(stderr, "not known") {
@@ -105,8 +105,8 @@ func TestASettingIsExplainedWithoutANode(t *testing.T) {
 	}
 }
 
-// TestAdvertisedAddressesFollow: who maps ports after the start, as Testcontainers does, says so then, by a command or in the
-// settings file, and clients of both protocols are told the new addresses.
+// TestAdvertisedListenersChange changes advertised.listeners after startup, as Testcontainers does, by command and in
+// the configuration file. Clients of both protocols must receive the new addresses.
 func TestAdvertisedAddressesFollow(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
 	writeFile(t, file, "listeners="+freePorts+"\n")
@@ -137,7 +137,7 @@ func TestAdvertisedAddressesFollow(t *testing.T) {
 	}
 }
 
-// TestSettingsByRocketMQsTools: mqadmin updateBrokerConfig changes the same settings, by its own names.
+// TestUpdateBrokerConfig checks that mqadmin updateBrokerConfig changes the same settings under their RocketMQ names.
 func TestSettingsByRocketMQsTools(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}

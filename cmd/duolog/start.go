@@ -25,12 +25,12 @@ type writer = io.Writer
 func newStart() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start",
-		Short: "Run a node until it is told to stop",
-		Long: `Run a node until it is told to stop (SIGTERM or Ctrl-C).
+		Short: "Run a node",
+		Long: `Run a node until it receives SIGTERM or Ctrl-C.
 
-Every setting is a flag here, a key in the file that --config names, and a variable of the environment: listeners is
---listeners, DUOLOG_LISTENERS or KAFKA_LISTENERS. One that is given twice with two values is an error that names both
-places. duolog config explain KEY says what a setting means.`,
+Every setting is available as a flag, as a key in the --config file and as an environment variable: listeners is
+--listeners, DUOLOG_LISTENERS or KAFKA_LISTENERS. Conflicting values for a setting are an error that names both
+sources. duolog config explain KEY describes a setting.`,
 		Example: `  duolog start
   duolog start --data-dir /var/lib/duolog --listeners PLAINTEXT://:9092,ROCKETMQ://:10911,NAMESRV://:9876
   duolog start --config server.properties`,
@@ -61,13 +61,13 @@ places. duolog config explain KEY says what a setting means.`,
 	return cmd
 }
 
-// serve runs a node until ctx ends or the node fails, and takes changes of its settings file, if it has one that can be read again.
+// serve runs a node until ctx is done or the node fails. It reloads the configuration file if that is a regular file.
 func serve(ctx context.Context, options broker.Options, file *settingsFile, began time.Time, stdout writer) error {
 	options.Web = web
 	node, err := broker.Open(ctx, options)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		options.Logger.Info("stopped before the node was ready", "because", err)
+		options.Logger.Info("stopped before becoming ready", "err", err)
 		return nil
 	case err != nil:
 		return err
@@ -83,7 +83,7 @@ func serve(ctx context.Context, options broker.Options, file *settingsFile, bega
 	}
 	select {
 	case <-ctx.Done():
-		options.Logger.Info("stopping: letting connections finish", "for_at_most", options.DrainTimeout)
+		options.Logger.Info("shutting down; draining connections", "timeout", options.DrainTimeout)
 	case <-node.Failed():
 	}
 	stop()
@@ -102,7 +102,7 @@ func web(node *broker.API) http.Handler {
 	return mux
 }
 
-// closeAfter closes a node because of err, and reports err.
+// closeAfter closes a node after a failure and returns err, with any error from closing.
 func closeAfter(node *broker.Broker, err error) error {
 	if closing := node.Close(); closing != nil {
 		return fmt.Errorf("%w (and while stopping: %w)", err, closing)
@@ -110,8 +110,7 @@ func closeAfter(node *broker.Broker, err error) error {
 	return err
 }
 
-// announce prints the start-up table, and last the line that says "ready" and names every bound address, which tools
-// wait for.
+// announce prints the startup table and, last, the "ready" line with every bound address. Tools wait for that line.
 func announce(w writer, node *broker.Broker, took time.Duration) error {
 	if url := node.ConsoleURL(); url != "" {
 		fmt.Fprintln(w, "console", url)
@@ -135,29 +134,30 @@ func announce(w writer, node *broker.Broker, took time.Duration) error {
 	return err
 }
 
-// whatIsOff names the protocols that the node does not speak, and how to have them. A node that has no clients at all lacks none of theirs.
+// printDisabledProtocols lists the protocols that the node does not serve and how to enable them. Client protocols are
+// not listed for a node without any client listener.
 func whatIsOff(w writer, addresses []broker.Address) {
 	has := func(p broker.Protocol) bool {
 		return slices.ContainsFunc(addresses, func(a broker.Address) bool { return a.Protocol == p })
 	}
 	serves := has(broker.Kafka) || has(broker.RocketMQ)
 	if serves && !has(broker.Kafka) {
-		fmt.Fprintln(w, "off  Kafka: its clients can't connect here; listeners would have to name PLAINTEXT://:9092, too")
+		fmt.Fprintln(w, "off  Kafka: no listener; add PLAINTEXT://:9092 to listeners to enable it")
 	}
 	if serves && !has(broker.RocketMQ) {
-		fmt.Fprintln(w, "off  RocketMQ: its clients can't connect here; listeners would have to name ROCKETMQ://:10911,NAMESRV://:9876, too")
+		fmt.Fprintln(w, "off  RocketMQ: no listener; add ROCKETMQ://:10911,NAMESRV://:9876 to listeners to enable it")
 	}
 	if !has(broker.HTTP) {
-		fmt.Fprintln(w, "off  HTTP: no /healthz, /readyz and /metrics, by http.enable")
+		fmt.Fprintln(w, "off  HTTP: /healthz, /readyz and /metrics are disabled by http.enable")
 	}
 }
 
-// whatToTry prints the first commands that a newcomer can paste, with the name by which the shell has found this program.
+// printExamples prints example commands for a new user, using the name by which this program was invoked.
 func whatToTry(w writer, addresses []broker.Address) {
 	var hints []string
 	seen := map[broker.Protocol]bool{}
 	for _, a := range addresses {
-		if seen[a.Protocol] || a.TLS || a.SASL { // without its authority's certificate nobody gets further
+		if seen[a.Protocol] || a.TLS || a.SASL { // examples would need certificates or credentials
 			continue
 		}
 		seen[a.Protocol] = true
@@ -165,7 +165,8 @@ func whatToTry(w writer, addresses []broker.Address) {
 		case broker.Kafka:
 			hints = append(hints,
 				os.Args[0]+" topic create hello --partitions 4 --bootstrap "+a.Advertised,
-				// With kcat's own partitioner, the key would lie in another partition than where Java's clients and duolog produce put it.
+				// kcat's default partitioner would choose a different partition for the key than Java clients and
+				// duolog produce.
 				fmt.Sprintf("echo 'order-42:paid' | kcat -b %s -P -t hello -K: -X partitioner=murmur2_random", a.Advertised))
 		case broker.NameServer:
 			hints = append(hints, fmt.Sprintf("a RocketMQ client with the name server address %s, subscribed to hello", a.Advertised))
@@ -187,10 +188,10 @@ func speaks(a broker.Address) string {
 	case broker.Kafka:
 		says := "Kafka"
 		if a.TLS {
-			says += ", by TLS"
+			says += ", TLS"
 		}
 		if a.SASL {
-			says += ", after a login"
+			says += ", SASL"
 		}
 		return says
 	case broker.RocketMQ:
@@ -198,7 +199,7 @@ func speaks(a broker.Address) string {
 	case broker.NameServer:
 		return "RocketMQ (routes)"
 	case broker.GRPC:
-		return "RocketMQ by gRPC"
+		return "RocketMQ gRPC"
 	case broker.HTTP:
 		if a.TLS {
 			return "HTTPS: /healthz /readyz /metrics /api"

@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// usualSettings are those that most nodes need, each with a few words, so that the help of start fits a screen of 80 columns and 24 lines.
-// --help-all has them all, and everything about each.
+// commonSettings are the settings that most nodes need, with short descriptions so that the help of start fits an 80x24
+// screen. --help-all lists all settings in full.
 var usualSettings = []struct{ flag, words string }{
 	{"config", "server.properties, broker.conf, .yaml or .toml"},
 	{"data-dir", "data directory"},
 	{"node-id", "id of the node, unique in its cluster"},
 	{"listeners", "addresses to listen on: NAME://host:port,…"},
-	{"advertised-listeners", "addresses that clients get, if different"},
+	{"advertised-listeners", "addresses advertised to clients, if different"},
 	{"controller-quorum-voters", "controllers of the cluster: ID@host:port,…"},
 	{"num-partitions", "partitions (queues) of a new topic"},
 	{"log-retention-ms", "how long records are kept"},
@@ -24,10 +24,10 @@ var usualSettings = []struct{ flag, words string }{
 	{"log-level", "debug, info, warn or error"},
 }
 
-// helpWidth is where the lines of long descriptions end.
+// helpWidth is the column at which long descriptions wrap.
 const helpWidth = 120
 
-// helpOfStart shows few settings unless all are asked for.
+// setStartHelp installs a help function that shows only commonSettings, and adds --help-all.
 func helpOfStart(cmd *cobra.Command) {
 	cmd.Flags().Bool("help-all", false, "list every setting")
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
@@ -44,8 +44,7 @@ func helpOfStart(cmd *cobra.Command) {
 		_ = table.Flush()
 		all := 0
 		cmd.Flags().VisitAll(func(*pflag.Flag) { all++ })
-		fmt.Fprintf(out, "\nIn a settings file: listeners=…; as a variable: DUOLOG_LISTENERS=…\n"+
-			"%s --help-all lists all %d; duolog config explain KEY describes one.\n", name, all)
+		fmt.Fprintf(out, "\nIn a configuration file: listeners=…; as a variable: DUOLOG_LISTENERS=…\n%s --help-all lists all %d; duolog config explain KEY describes one.\n", name, all)
 	})
 }
 

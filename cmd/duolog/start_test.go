@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { leaks.TestMain(m) }
 
 const freePorts = "PLAINTEXT://127.0.0.1:0,ROCKETMQ://127.0.0.1:0,NAMESRV://127.0.0.1:0,HTTP://127.0.0.1:0"
 
-// started is a node in this process, run by its command line.
+// testNode is an in-process node started through the command line.
 type started struct {
 	addresses map[string]string // by listener
 	stdout    *lines
@@ -60,7 +60,7 @@ func startNode(t *testing.T, args ...string) *started {
 	return s
 }
 
-// lines is a standard output that notices the ready line.
+// lines is a standard output that detects the ready line.
 type lines struct {
 	mu    sync.Mutex
 	text  strings.Builder
@@ -87,7 +87,7 @@ func (l *lines) String() string {
 	return l.text.String()
 }
 
-// command runs another command line and returns what it printed.
+// command runs a command line and returns its exit code and output.
 func command(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, err bytes.Buffer
@@ -130,7 +130,7 @@ func get(t *testing.T, url string) string {
 	return string(text)
 }
 
-// TestTopicVerbs: what is created is listed, described and gone after it is deleted, also over a restart.
+// TestTopicCommands creates, lists, describes and deletes a topic, across a restart.
 func TestTopicVerbs(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
@@ -183,7 +183,8 @@ func TestTopicVerbs(t *testing.T) {
 	}
 }
 
-// TestAStartThatFails: one line on standard error, exit code 1, and nothing changed in a directory that is somebody's.
+// TestStartFailure checks that a failed start prints one error line, exits with code 1, and does not modify another
+// node's directory.
 func TestAStartThatFails(t *testing.T) {
 	running := t.TempDir()
 	n := startNode(t, "--data-dir", running, "--listeners", freePorts)
@@ -230,7 +231,7 @@ func swap(t *testing.T, a, b string) {
 	}
 }
 
-// TestAPortIsFreeAgain: a node that stopped holds nothing.
+// TestStopReleasesPorts checks that a stopped node releases its ports and its directory.
 func TestAPortIsFreeAgain(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
@@ -247,7 +248,7 @@ func TestAPortIsFreeAgain(t *testing.T) {
 	_ = c.Close()
 }
 
-// TestASignalDuringTheStart is no failure.
+// TestSignalDuringStart checks that a signal during startup is not a failure.
 func TestASignalDuringTheStart(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// tailing says what to show of a topic.
+// tailer holds the flags and state of duolog tail.
 type tailing struct {
 	reading
 	tag     string
@@ -30,7 +30,7 @@ type tailing struct {
 const (
 	tailPage = 32
 	tailWait = 15 * time.Second
-	// tailRetry is how long a queue that can't be read at the moment is left alone.
+	// tailRetry is the backoff after a failed pull.
 	tailRetry = time.Second
 )
 
@@ -38,35 +38,34 @@ func newTail() *cobra.Command {
 	t := &tailing{}
 	cmd := &cobra.Command{
 		Use:   "tail TOPIC",
-		Short: "Show the last messages of a topic, and those that come",
-		Long: "Show the last messages of a topic, of either protocol, and go on with those that come, until it is interrupted. A line says\n" +
-			"partition@offset, the time at which the message was stored, its keys and tag, and its body. It joins no group.",
+		Short: "Show a topic's latest messages and follow new ones",
+		Long:  "Show a topic's latest messages, of either protocol, and follow new ones until interrupted. Each line has\npartition@offset, the store time, the keys, the tag and the body. The command does not join a consumer group.",
 		Example: "  duolog tail orders\n  duolog tail orders --tag paid -n 100 --follow=false -o json\n" +
 			"  duolog tail orders --filter \"region = 'eu' AND amount > 100\"",
-		Args: exactly("a topic's name"),
+		Args: exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if t.records < 0 {
-				return fmt.Errorf("%w: --records is %d, can't be negative", errUsage, t.records)
+				return fmt.Errorf("%w: --records is %d, must not be negative", errUsage, t.records)
 			}
 			c, err := t.open(cmd)
 			if err != nil {
 				return err
 			}
-			defer func() { _ = c.Close() }() // it only read
+			defer func() { _ = c.Close() }() // read-only
 			t.out = cmd.OutOrStdout()
 			err = t.run(cmd.Context(), c, args[0])
 			if cmd.Context().Err() != nil {
-				return nil // interrupted, which is how it ends
+				return nil // an interrupt is the normal way to stop
 			}
 			return err
 		},
 	}
 	t.flags(cmd)
-	cmd.Flags().StringVar(&t.tag, "tag", "*", "only messages with this tag; several as in 'a || b'")
+	cmd.Flags().StringVar(&t.tag, "tag", "*", "only messages with this tag; combine tags as 'a || b'")
 	cmd.Flags().StringVar(&t.filter, "filter", "", "only messages whose properties, or a Kafka record's headers, match an SQL92 expression")
 	cmd.MarkFlagsMutuallyExclusive("tag", "filter")
-	cmd.Flags().IntVarP(&t.records, "records", "n", 10, "how many messages that are there already")
-	cmd.Flags().BoolVarP(&t.follow, "follow", "f", true, "go on with messages that come")
+	cmd.Flags().IntVarP(&t.records, "records", "n", 10, "number of existing messages to show")
+	cmd.Flags().BoolVarP(&t.follow, "follow", "f", true, "follow new messages")
 	return cmd
 }
 
@@ -76,7 +75,7 @@ func (t *tailing) run(ctx context.Context, c *client.Client, topic string) error
 		return err
 	}
 	o := admin.ReadOptions{Backward: true, Limit: t.records, Tag: t.tag, Filter: t.filter}
-	o.MaxRecords = max(100*int64(t.records), 10_000) * int64(len(queues)) // a filter looks far back, but not for ever
+	o.MaxRecords = max(100*int64(t.records), 10_000) * int64(len(queues)) // bounds the backward scan when filtering
 	last, err := admin.Read(ctx, c, topic, o)
 	if err != nil {
 		return err
@@ -92,7 +91,7 @@ func (t *tailing) run(ctx context.Context, c *client.Client, topic string) error
 	return t.followAll(ctx, c, queues, last.Next)
 }
 
-// followAll waits at the end of all queues.
+// followAll prints new messages from all queues.
 func (t *tailing) followAll(ctx context.Context, c *client.Client, queues []client.Queue, from admin.Cursor) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -115,7 +114,7 @@ func (t *tailing) followOne(ctx context.Context, c *client.Client, q client.Queu
 	for {
 		page, err := c.Pull(ctx, q, client.PullOptions{Offset: at, Max: tailPage, Tag: t.tag, SQL: t.filter, Wait: tailWait})
 		var refused *client.Refused
-		if errors.As(err, &refused) && refused.Code != remoting.SubscriptionParseFailed { // it may lead again soon
+		if errors.As(err, &refused) && refused.Code != remoting.SubscriptionParseFailed { // leadership may be changing
 			select {
 			case <-ctx.Done():
 				return ctx.Err()

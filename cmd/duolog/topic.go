@@ -18,10 +18,10 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// clientTimeout is how long a client verb waits for the broker in all.
+// clientTimeout is the overall timeout of a client command.
 const clientTimeout = 30 * time.Second
 
-// dial is what the client verbs share: where the broker is and how to print.
+// dial holds the flags shared by client commands: the bootstrap address, security and output format.
 type dial struct {
 	bootstrap string
 	output    string
@@ -34,15 +34,15 @@ func newTopic() *cobra.Command {
 		Short: "Create, list, describe, alter, purge and delete topics",
 		Long: `Create, list, describe, alter, purge and delete topics.
 
-Kafka's partitions and RocketMQ's queues are the same thing here, and so are --partitions and --queues. Configs have Kafka's names;
-message.type is RocketMQ's: NORMAL, FIFO, DELAY, TRANSACTION or MIXED.`,
+Kafka partitions and RocketMQ queues are the same, and --queues is an alias of --partitions. Configs use Kafka's
+names, except RocketMQ's message.type: NORMAL, FIFO, DELAY, TRANSACTION or MIXED.`,
 		Example: `  duolog topic create orders --partitions 4
   duolog topic create reminders --queues 8 --config message.type=DELAY
   duolog topic describe orders -o json`,
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.create(), d.list())
-	remove := &cobra.Command{Use: "delete NAME", Short: "Delete a topic and all that is in it", Example: "  duolog topic delete orders"}
+	remove := &cobra.Command{Use: "delete NAME", Short: "Delete a topic and its records", Example: "  duolog topic delete orders"}
 	for _, verb := range []*cobra.Command{
 		d.describe(), d.alter(), d.topicConfig(), d.purgeTopic(), d.withTopic(remove, "deleted", (*admin.Client).DeleteTopic),
 	} {
@@ -51,16 +51,16 @@ message.type is RocketMQ's: NORMAL, FIFO, DELAY, TRANSACTION or MIXED.`,
 	return cmd
 }
 
-// newDial gives a command the flags that its verbs share.
+// newDial adds the flags shared by a command's subcommands.
 func newDial(cmd *cobra.Command) *dial {
 	d := &dial{}
-	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9092", "address of any node, Kafka's or RocketMQ's, or several: a:9092,b:9092")
+	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9092", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.PersistentFlags().StringVarP(&d.output, "output", "o", "text", "text or json")
 	d.addSecurity(cmd.PersistentFlags())
 	return d
 }
 
-// call runs a verb on a connection to the broker.
+// call runs a command on a connection to the broker.
 func (d *dial) call(cmd *cobra.Command, verb func(ctx context.Context, c *admin.Client) error) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
@@ -80,7 +80,7 @@ func (d *dial) print(w writer, value any, text func(w writer) error) error {
 	return writeJSON(w, value, "  ")
 }
 
-// say writes a value as JSON, or a line for people.
+// printf writes value as JSON, or a formatted line in text mode.
 func (d *dial) say(w writer, value any, format string, args ...any) error {
 	return d.print(w, value, func(w writer) error {
 		_, err := fmt.Fprintf(w, format+"\n", args...)
@@ -95,7 +95,7 @@ func (d *dial) create() *cobra.Command {
 		Use:     "create NAME",
 		Short:   "Create a topic",
 		Example: "  duolog topic create orders --partitions 4 --config retention.ms=86400000",
-		Args:    exactly("a topic's name"),
+		Args:    exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t.Name = args[0]
 			var err error
@@ -108,14 +108,14 @@ func (d *dial) create() *cobra.Command {
 				}
 				topic, err := c.Describe(ctx, t.Name)
 				if err != nil {
-					return fmt.Errorf("topic %q was created, but: %w", t.Name, err)
+					return fmt.Errorf("topic %q was created, but cannot be described: %w", t.Name, err)
 				}
 				return d.say(cmd.OutOrStdout(), topic, "created %s, %s", topic.Name, count(len(topic.Partitions), "partition"))
 			})
 		},
 	}
-	cmd.Flags().Int32Var(&t.Partitions, "partitions", 0, "number of partitions, or --queues (default: the node's num.partitions, which is 1 unless it is set)")
-	cmd.Flags().StringArrayVar(&configs, "config", nil, "KEY=VALUE, may be repeated: retention.ms, max.message.bytes, …")
+	cmd.Flags().Int32Var(&t.Partitions, "partitions", 0, "number of partitions; alias --queues (default: the node's num.partitions, 1 unless set)")
+	cmd.Flags().StringArrayVar(&configs, "config", nil, "topic config as KEY=VALUE, such as retention.ms or max.message.bytes; can be repeated")
 	return cmd
 }
 
@@ -150,7 +150,7 @@ func (d *dial) describe() *cobra.Command {
 		Use:     "describe NAME",
 		Example: "  duolog topic describe orders -o json",
 		Short:   "Show a topic's partitions with their leaders and offsets",
-		Args:    exactly("a topic's name"),
+		Args:    exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				topic, err := c.Describe(ctx, args[0])
@@ -166,7 +166,7 @@ func (d *dial) describe() *cobra.Command {
 						if p.Start < 0 || p.End < 0 {
 							start, end, records = "-", "-", "-"
 						}
-						if p.Compaction != nil || topic.Name == image.OffsetsTopic { // there are gaps between the offsets
+						if p.Compaction != nil || topic.Name == image.OffsetsTopic { // offsets have gaps
 							records = "-"
 						}
 						table.row(p.Number, p.Leader, p.LeaderEpoch, numbers(p.Replicas), start, end, records, numbers(p.InSync))
@@ -181,10 +181,10 @@ func (d *dial) describe() *cobra.Command {
 						return err
 					}
 					if len(closed) > 0 {
-						fmt.Fprintf(w, "%s of %d: no writes, because most replicas are out of reach (duolog doctor)\n", count(len(closed), "partition"), len(topic.Partitions))
+						fmt.Fprintf(w, "%s of %d unavailable for writes: a majority of replicas is unreachable (see duolog doctor)\n", count(len(closed), "partition"), len(topic.Partitions))
 					}
 					if topic.Lacks != "" {
-						fmt.Fprintf(w, "offsets that are missing: %s\n", text.Escape(topic.Lacks))
+						fmt.Fprintf(w, "some offsets are unavailable: %s\n", text.Escape(topic.Lacks))
 					}
 					return nil
 				})
@@ -193,7 +193,7 @@ func (d *dial) describe() *cobra.Command {
 	}
 }
 
-// showCompactions shows how far the leaders have compacted their partitions; nothing if the topic is not compacted.
+// showCompactions prints the compaction progress of a compacted topic's partitions.
 func showCompactions(w writer, partitions []admin.Partition) error {
 	if !slices.ContainsFunc(partitions, func(p admin.Partition) bool { return p.Compaction != nil }) {
 		return nil
@@ -211,7 +211,7 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 			last = time.UnixMilli(c.Last).Format(time.DateTime)
 		}
 		if table.row(p.Number, c.Until, c.Written, c.Left, c.Dirty, last); c.Failed != "" {
-			failed = append(failed, fmt.Sprintf("partition %d was not compacted: %s", p.Number, text.Escape(c.Failed)))
+			failed = append(failed, fmt.Sprintf("compaction of partition %d failed: %s", p.Number, text.Escape(c.Failed)))
 		}
 	}
 	err := table.flush()
@@ -223,19 +223,19 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 
 func (d *dial) purgeTopic() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "purge NAME", Short: "Delete all that is in a topic now, and keep the topic",
+		Use: "purge NAME", Short: "Delete a topic's records and keep the topic",
 		Example: "  duolog topic purge orders\n  duolog topic purge orders --partition 0 --before 1000",
 	}
-	partition := cmd.Flags().Int32("partition", admin.AllPartitions, "only this partition")
-	before := cmd.Flags().Int64("before", admin.Latest, "with --partition: only records below this offset")
+	partition := cmd.Flags().Int32("partition", admin.AllPartitions, "purge only this partition")
+	before := cmd.Flags().Int64("before", admin.Latest, "with --partition: purge only records below this offset")
 	return d.withTopic(cmd, "purged", func(c *admin.Client, ctx context.Context, name string) error {
 		return c.PurgeTopic(ctx, name, *partition, *before)
 	})
 }
 
-// withTopic makes a verb of what is done with one topic, and says that it is done.
+// withTopic completes cmd as a command that runs do on one topic and then prints done.
 func (d *dial) withTopic(cmd *cobra.Command, done string, do func(*admin.Client, context.Context, string) error) *cobra.Command {
-	cmd.Args = exactly("a topic's name")
+	cmd.Args = exactly("a topic name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 			if err := do(c, ctx, args[0]); err != nil {
@@ -247,7 +247,7 @@ func (d *dial) withTopic(cmd *cobra.Command, done string, do func(*admin.Client,
 	return cmd
 }
 
-// keyValues reads the values of --config.
+// keyValues parses KEY=VALUE arguments.
 func keyValues(texts []string) (map[string]string, error) {
 	configs := map[string]string{}
 	for _, c := range texts {
@@ -260,7 +260,7 @@ func keyValues(texts []string) (map[string]string, error) {
 	return configs, nil
 }
 
-// explain gives an unknown topic its name and the nearest one that exists.
+// explain adds the topic name to an error and, for an unknown topic, suggests the closest existing name.
 func explain(ctx context.Context, c *admin.Client, name string, err error) error {
 	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return fmt.Errorf("topic %q: %w", name, err)
@@ -269,7 +269,8 @@ func explain(ctx context.Context, c *admin.Client, name string, err error) error
 	return missing("topic", name, topics, listing, func(t admin.Topic) string { return t.Name })
 }
 
-// missing says that nothing has a name, and which name of those that exist is the nearest. Listing is why they are not known.
+// missing returns a "does not exist" error that suggests the closest name in all. listing is the error from listing
+// them.
 func missing[T any](what, name string, all []T, listing error, nameOf func(T) string) error {
 	if listing != nil {
 		return fmt.Errorf("%s %q does not exist", what, name)
@@ -288,7 +289,7 @@ func missing[T any](what, name string, all []T, listing error, nameOf func(T) st
 	return fmt.Errorf("%s %q does not exist; there %s %s", what, name, verb, count(len(names), what))
 }
 
-// exactly demands one argument, and says what it is.
+// exactly requires exactly one argument, described by what.
 func exactly(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {

@@ -14,10 +14,10 @@ func (d *dial) alter() *cobra.Command {
 	var set, unset []string
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
-		Short: "Give a topic more partitions, or other configs",
+		Short: "Add partitions to a topic or change its configs",
 		Example: `  duolog topic alter orders --partitions 8
   duolog topic alter orders --config retention.ms=86400000 --delete-config max.message.bytes`,
-		Args: exactly("a topic's name"),
+		Args: exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			configs, err := keyValues(set)
 			if err != nil {
@@ -25,16 +25,16 @@ func (d *dial) alter() *cobra.Command {
 			}
 			changes := admin.Changes(configs, unset)
 			if partitions == 0 && len(changes) == 0 {
-				return fmt.Errorf("%w: nothing is to be changed; give --partitions, --config or --delete-config", errUsage)
+				return fmt.Errorf("%w: no changes; specify --partitions, --config or --delete-config", errUsage)
 			}
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				return d.alterTopic(ctx, cmd.OutOrStdout(), c, args[0], partitions, changes)
 			})
 		},
 	}
-	cmd.Flags().Int32Var(&partitions, "partitions", 0, "number of partitions in all, more than there are")
-	cmd.Flags().StringArrayVar(&set, "config", nil, "KEY=VALUE, may be repeated")
-	cmd.Flags().StringArrayVar(&unset, "delete-config", nil, "KEY that goes back to the node's setting, may be repeated")
+	cmd.Flags().Int32Var(&partitions, "partitions", 0, "new total number of partitions; can only increase")
+	cmd.Flags().StringArrayVar(&set, "config", nil, "config to set as KEY=VALUE; can be repeated")
+	cmd.Flags().StringArrayVar(&unset, "delete-config", nil, "config to reset to the node's setting; can be repeated")
 	return cmd
 }
 
@@ -51,11 +51,11 @@ func (d *dial) topicConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "config NAME [KEY…]",
 		Example: "  duolog topic config orders\n  duolog topic config orders retention.ms",
-		Short:   "Show a topic's configs and where they come from",
-		Long: `Show a topic's configs and where they come from: the topic itself, the node's settings, or the default.
+		Short:   "Show a topic's configs and their sources",
+		Long: `Show a topic's configs and their sources: the topic, the node's settings or the default.
 
-Without keys those are shown that are no defaults; --all shows every config.`,
-		Args: atLeast("a topic's name"),
+Without keys, only non-default configs are shown; --all shows every config.`,
+		Args: atLeast("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.TopicConfigs(ctx, args[0], args[1:]...)
@@ -66,11 +66,11 @@ Without keys those are shown that are no defaults; --all shows every config.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "defaults too")
+	cmd.Flags().BoolVar(&all, "all", false, "include defaults")
 	return cmd
 }
 
-// printConfigs shows configs, defaults among them or not.
+// printConfigs prints configs, including defaults if all is set.
 func (d *dial) printConfigs(w writer, configs []admin.Config, all bool) error {
 	shown := []admin.Config{}
 	for _, c := range configs {
@@ -87,7 +87,7 @@ func (d *dial) printConfigs(w writer, configs []admin.Config, all bool) error {
 	})
 }
 
-// valueOf writes what may be absent.
+// valueOf returns *s, or a dash if s is nil.
 func valueOf(s *string) string {
 	if s == nil {
 		return "-"
@@ -95,7 +95,7 @@ func valueOf(s *string) string {
 	return *s
 }
 
-// atLeast demands one argument or more, and says what the first is.
+// atLeast requires at least one argument, described by what.
 func atLeast(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// tracing says whose stories to tell.
+// traceFlags holds the flags of duolog trace.
 type tracing struct {
 	reading
 	options client.StoryOptions
@@ -22,12 +22,12 @@ func newTrace() *cobra.Command {
 	t := &tracing{}
 	cmd := &cobra.Command{
 		Use:   "trace KEY",
-		Short: "Tell what became of a message: where it was stored, which groups read it, retries, dead letters",
-		Long: `Tell what became of the messages with a key, whichever protocol wrote them: where they were stored, how long they were delayed or waited for their
-producer's decision, which groups have read them, and what came of failures.
+		Short: "Trace a message: storage, consumption by groups, retries and dead letters",
+		Long: `Trace the messages with a key, from either protocol: where they were stored, how long they were delayed or awaited a
+transaction commit, which groups consumed them, and any retries and dead letters.
 
-KEY is one of a message's KEYS, its unique id, the key of a Kafka record, or an offset message id. RocketMQ's clients with their trace switched on
-add how long a send or a consumer took. Exit status 1 means that nobody knows such a message.`,
+KEY is one of a message's KEYS, its unique id, the key of a Kafka record, or an offset message id. RocketMQ clients
+with tracing enabled add send and consume durations. Exit status 1 means that no message was found.`,
 		Example: "  duolog trace order-42\n  duolog trace order-42 --topic orders -o json",
 		Args:    exactly("a key or an id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -41,7 +41,7 @@ add how long a send or a consumer took. Exit status 1 means that nobody knows su
 			if err != nil {
 				return err
 			}
-			defer func() { _ = c.Close() }() // it only read
+			defer func() { _ = c.Close() }() // read-only
 			ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 			defer cancel()
 			stories, err := c.Stories(ctx, args[0], t.options)
@@ -52,9 +52,9 @@ add how long a send or a consumer took. Exit status 1 means that nobody knows su
 		},
 	}
 	t.flags(cmd)
-	cmd.Flags().StringVar(&t.options.Topic, "topic", "", "look in this topic alone")
-	cmd.Flags().StringVar(&t.options.TraceTopic, "trace-topic", "RMQ_SYS_TRACE_TOPIC", "where RocketMQ's clients write their traces")
-	cmd.Flags().IntVar(&t.options.Max, "limit", 10, "how many messages at most, the latest first")
+	cmd.Flags().StringVar(&t.options.Topic, "topic", "", "search only this topic")
+	cmd.Flags().StringVar(&t.options.TraceTopic, "trace-topic", "RMQ_SYS_TRACE_TOPIC", "topic to which RocketMQ clients write traces")
+	cmd.Flags().IntVar(&t.options.Max, "limit", 10, "maximum number of messages, newest first")
 	return cmd
 }
 
@@ -64,7 +64,7 @@ func writeStories(w writer, stories []client.Story) error {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		title := "a message that the cluster does not have"
+		title := "message not stored in the cluster"
 		if m := s.Message; m != nil {
 			title = fmt.Sprintf("%s partition %d%s   %s", m.Topic, m.Partition, marks(m), count(len(m.Body), "byte"))
 		}
@@ -86,7 +86,7 @@ func writeStories(w writer, stories []client.Story) error {
 	return nil
 }
 
-// writeLine indents a line, and leaves nothing behind its last word.
+// writeLine writes an indented row without trailing whitespace.
 func writeLine(t *table, first, what, about string) {
 	if about == "" {
 		t.row("", first, made(what))
@@ -96,17 +96,17 @@ func writeLine(t *table, first, what, about string) {
 }
 
 var readerWords = map[string]string{
-	client.ReaderPast: "has read it", client.ReaderBefore: "has not read it", client.ReaderRetries: "gets it once more", client.ReaderDead: "has given it up",
+	client.ReaderPast: "consumed", client.ReaderBefore: "not consumed", client.ReaderRetries: "retrying", client.ReaderDead: "dead-lettered",
 }
 
 func behind(messages int64) string {
 	if messages == 0 {
 		return ""
 	}
-	return count(int(messages), "message") + " to go"
+	return count(int(messages), "message") + " behind"
 }
 
-// aboutStep says who did it, where, and how it went.
+// aboutStep formats the group, location, client and outcome of a step.
 func aboutStep(s *client.Step) string {
 	var about []string
 	if s.Group != "" {

@@ -12,7 +12,8 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestTrace asks for the stories of messages of both protocols: read, delayed, undecided, failed, given up, and known by their clients alone.
+// TestTrace traces messages of both protocols: consumed, delayed, half, retried, dead-lettered, and known only from
+// client traces.
 func TestTrace(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	rocketMQ, kafka := n.addresses["ROCKETMQ"], n.addresses["PLAINTEXT"]

@@ -11,13 +11,13 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// txnVerbs is what the verbs about transactional messages share.
+// txnCommands holds the state shared by the txn subcommands.
 type txnVerbs struct{ delayVerbs }
 
 func newTxn() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "txn",
-		Short: "List and end transactions of either protocol that wait for their producers",
+		Short: "List and resolve open transactions of either protocol",
 	}
 	v := &txnVerbs{}
 	v.flags(cmd)
@@ -29,10 +29,9 @@ func (v *txnVerbs) list() *cobra.Command {
 	var group string
 	var limit int
 	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the transactions of either protocol that are under way",
-		Long: "List RocketMQ's transactional messages about which nothing is decided, oldest first, and Kafka's transactions that are under way.\n" +
-			"In JSON a message has a position, and a Kafka transaction a transactionalId.",
+		Use:     "list",
+		Short:   "List the open transactions of both protocols",
+		Long:    "List RocketMQ's pending transactional (half) messages, oldest first, and Kafka's open transactions.\nIn JSON output, a message has a position field and a Kafka transaction has a transactionalId field.",
 		Example: "  duolog txn list --group order-service",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -59,12 +58,12 @@ func (v *txnVerbs) list() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&group, "group", "", "RocketMQ producer group; default: all, and Kafka's transactions")
-	cmd.Flags().IntVar(&limit, "limit", 50, "messages at most")
+	cmd.Flags().StringVar(&group, "group", "", "RocketMQ producer group (default: all groups, and Kafka transactions)")
+	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of messages")
 	return cmd
 }
 
-// rowsOf is the list as JSON has it: messages first, as they were when there was nothing else.
+// rowsOf returns the JSON list: half messages first, then Kafka transactions.
 func rowsOf(waiting []admin.HalfMessage, open []admin.Transaction) []any {
 	rows := make([]any, 0, len(waiting)+len(open))
 	for _, h := range waiting {
@@ -88,15 +87,14 @@ func printPrepared(w writer, waiting []admin.HalfMessage, now time.Time) error {
 func (v *txnVerbs) resolve() *cobra.Command {
 	var commit, rollback bool
 	cmd := &cobra.Command{
-		Use:   "resolve POSITION...",
-		Short: "Decide for a producer that never will: commit or roll back",
-		Long: "Decide for a producer that never will. A committed message is delivered, one that was rolled back is never seen. This\n" +
-			"cannot be taken back: a decided message is never decided again.",
+		Use:     "resolve POSITION...",
+		Short:   "Commit or roll back a transactional message on behalf of its producer",
+		Long:    "Commit or roll back a transactional message whose producer will not do so. A committed message is delivered; a\nrolled-back message is discarded. This cannot be undone.",
 		Example: "  duolog txn resolve broker-0/4711.0 --rollback",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, positions []string) error {
 			if commit == rollback {
-				return fmt.Errorf("%w: say either --commit or --rollback", errUsage)
+				return fmt.Errorf("%w: specify either --commit or --rollback", errUsage)
 			}
 			return v.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				for _, position := range positions {
@@ -109,11 +107,11 @@ func (v *txnVerbs) resolve() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&commit, "commit", false, "deliver the message")
-	cmd.Flags().BoolVar(&rollback, "rollback", false, "let nobody ever see it")
+	cmd.Flags().BoolVar(&rollback, "rollback", false, "discard the message")
 	return cmd
 }
 
-// decide ends one message's transaction as its producer would.
+// decide commits or rolls back one message and prints the result.
 func (v *txnVerbs) decide(ctx context.Context, w writer, c *rocketclient.Client, position string, commit bool) error {
 	topic, err := admin.Resolve(ctx, c, position, commit)
 	if err != nil {
@@ -123,5 +121,5 @@ func (v *txnVerbs) decide(ctx context.Context, w writer, c *rocketclient.Client,
 	if commit {
 		done = "committed"
 	}
-	return v.say(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of %s", done, position, topic)
+	return v.say(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of topic %s", done, position, topic)
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/duolog/duolog/admin"
 )
 
-// Kafka's transactions beside RocketMQ's transactional messages: here an id of the producer names them, there a message's position.
+// Kafka transactions are identified by transactional id, RocketMQ transactional messages by position.
 
-// underWay are the Kafka transactions that have begun and are not over everywhere. A node without a listener for Kafka's clients has none.
+// openTransactions returns the Kafka transactions in progress, or none if the node has no Kafka listener.
 func (v *txnVerbs) underWay(cmd *cobra.Command) (open []admin.Transaction, err error) {
 	err = v.dial.call(cmd, func(ctx context.Context, c *admin.Client) error {
 		open, err = c.OpenTransactions(ctx)
@@ -38,7 +38,7 @@ func printTransactions(w writer, all []admin.Transaction, now time.Time) error {
 	return t.flush()
 }
 
-// partitionList writes partitions as topic-0,1.
+// partitionList formats partitions as topic-0,1.
 func partitionList(partitions []admin.TransactionPartition) string {
 	var b strings.Builder
 	for i, p := range partitions {
@@ -57,7 +57,7 @@ func partitionList(partitions []admin.TransactionPartition) string {
 func (v *txnVerbs) describe() *cobra.Command {
 	return &cobra.Command{
 		Use:     "describe [TRANSACTIONAL-ID...]",
-		Short:   "Describe the transactional ids of Kafka producers, all if none are named",
+		Short:   "Describe Kafka transactional ids; all by default",
 		Example: "  duolog txn describe payments-1",
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return v.dial.call(cmd, func(ctx context.Context, c *admin.Client) error {
@@ -73,10 +73,9 @@ func (v *txnVerbs) describe() *cobra.Command {
 
 func (v *txnVerbs) abort() *cobra.Command {
 	return &cobra.Command{
-		Use:   "abort TRANSACTIONAL-ID...",
-		Short: "Abort a Kafka producer's transaction and fence the producer",
-		Long: "Abort the transaction that a Kafka producer has under way, and fence the producer: it can't go on, and its program has to\n" +
-			"start a new one. Only the producer itself can commit.",
+		Use:     "abort TRANSACTIONAL-ID...",
+		Short:   "Abort a Kafka producer's transaction and fence the producer",
+		Long:    "Abort a Kafka producer's open transaction and fence the producer. The application must then create a new producer.\nOnly the producer itself can commit a transaction.",
 		Example: "  duolog txn abort payments-1",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, ids []string) error {

@@ -14,8 +14,7 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestTxnVerbs lists what transaction producers left undecided, commits one, rolls one back, and sees that what is decided
-// stays so.
+// TestTxnCommands lists half messages, commits one, rolls one back, and checks that the decisions are final.
 func TestTxnVerbs(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["ROCKETMQ"]}
@@ -64,7 +63,8 @@ func TestTxnVerbs(t *testing.T) {
 	}
 }
 
-// TestTxnListHasBothKinds: in JSON a Kafka transaction stands behind the messages, which are as they were before there was any.
+// TestTxnListHasBothKinds checks that in JSON, Kafka transactions follow the half messages and do not change their
+// format.
 func TestTxnListHasBothKinds(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	kafka := verbs{t, n.addresses["PLAINTEXT"]}
@@ -97,7 +97,7 @@ func TestTxnListHasBothKinds(t *testing.T) {
 	}
 }
 
-// TestTxnListWithoutKafka: a node that only RocketMQ's clients reach has their messages.
+// TestTxnListWithoutKafka checks that half messages are listed on a node without a Kafka listener.
 func TestTxnListWithoutKafka(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", "ROCKETMQ://127.0.0.1:0,NAMESRV://127.0.0.1:0")
 	v := verbs{t, n.addresses["ROCKETMQ"]}
@@ -109,12 +109,12 @@ func TestTxnListWithoutKafka(t *testing.T) {
 	}
 }
 
-// prepare sends a transactional message and says nothing more about it.
+// prepare sends a half message and leaves it unresolved.
 func prepare(t *testing.T, address, id string) {
 	t.Helper()
 	c, err := rocketclient.Dial(t.Context(), address)
 	must.OK(t, err)
-	defer func() { _ = c.Close() }() // every answer has arrived
+	defer func() { _ = c.Close() }() // all responses have been read
 	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "tellers").Field("b", "orders").Field("c", "TBW102").Field("d", "4").
 		Field("e", "0").Field("f", "4").Field("g", "1700000000000").Field("h", "0").
 		Field("i", "TRAN_MSG\x01true\x02PGROUP\x01tellers\x02UNIQ_KEY\x01"+id+"\x02KEYS\x01k-"+id+"\x02").Field("j", "0").Field("k", "false")

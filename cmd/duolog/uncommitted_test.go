@@ -12,8 +12,9 @@ import (
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestLagOfWhoNeverCommitted: a consumer of either protocol that has committed nothing has all records to read, in every partition of its topics, and
-// one that begins at the end has none of those whose partition has lost its first.
+// TestLagWithoutCommittedOffsets checks the lag of a consumer of either protocol that has committed nothing: all
+// records of every subscribed partition. A consumer that starts at the end has no lag in a partition whose first
+// records were deleted.
 func TestLagOfWhoNeverCommitted(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	ok := func(args ...string) string {
@@ -59,7 +60,7 @@ func TestLagOfWhoNeverCommitted(t *testing.T) {
 	if text := ok("doctor"); !strings.Contains(text, "group billing: 5 records behind; it has 1 member and has committed nothing yet") {
 		t.Errorf("doctor says\n%s", text)
 	}
-	ok("topic", "purge", "orders") // the first records are gone, and whoever begins at the end misses nothing
+	ok("topic", "purge", "orders") // after a purge, a consumer that starts at the end has no lag
 	ok("produce", "orders", "paid", "--partition", "1")
 	if text := ok("group", "describe", "shipping", "-o", "json"); strings.Contains(text, `"lag": 1`) {
 		t.Errorf("after a purge it is\n%s", text)

@@ -20,11 +20,11 @@ import (
 func newUser() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "user",
-		Short: "Add, list and remove users who log in with a password",
-		Long: `Add, list and remove users who log in with a password.
+		Short: "Add, list and remove password-authenticated users",
+		Long: `Add, list and remove password-authenticated users.
 
-The cluster keeps what it needs to check a password, and never shows it again. Kafka's kafka-configs.sh --entity-type users
-changes the same users.`,
+The cluster stores credentials to verify a password and never returns the password. Kafka's
+kafka-configs.sh --entity-type users manages the same users.`,
 		Example: `  duolog user add alice
   duolog user add billing --password-file billing.password`,
 	}
@@ -39,18 +39,18 @@ func (d *dial) addUser() *cobra.Command {
 	var signs bool
 	cmd := &cobra.Command{
 		Use:   "add NAME",
-		Short: "Add a user, or give one another password",
-		Long: `Add a user, or give one another password.
+		Short: "Add a user or change a user's password",
+		Long: `Add a user or change a user's password.
 
-Without --password-file the password is made here, and printed this one time.
+Without --password-file, a password is generated and printed once.
 
-RocketMQ's clients sign what they send: the user's name is their access key, and the password their secret key. That can only
-be checked by the password itself. With --rocketmq it is sent to the node, and kept encrypted by the key of the nodes' setting
-rocketmq.password.key.file.`,
+RocketMQ clients sign their requests, with the user name as access key and the password as secret key. Verifying a
+signature requires the password itself, so --rocketmq sends it to the node, which stores it encrypted with the key
+from rocketmq.password.key.file.`,
 		Example: `  duolog user add alice
   duolog user add shop --rocketmq
   printf %s "$PASSWORD" | duolog user add billing --password-file -`,
-		Args: exactly("a user's name"),
+		Args: exactly("a user name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, answer := args[0], map[string]string{"user": args[0]}
 			if iterations < scram.MinIterations || iterations > scram.MaxIterations {
@@ -66,7 +66,7 @@ rocketmq.password.key.file.`,
 				answer["password"] = password
 			}
 			if signs && cmd.Flags().Changed("iterations") {
-				return fmt.Errorf("%w: --iterations is for passwords that are not kept, and --rocketmq keeps this one", errUsage)
+				return fmt.Errorf("%w: --iterations cannot be combined with --rocketmq, which stores the password itself", errUsage)
 			}
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				err := error(nil)
@@ -79,22 +79,22 @@ rocketmq.password.key.file.`,
 					return fmt.Errorf("user %q: %w", name, err)
 				}
 				if file != "" {
-					return d.say(cmd.OutOrStdout(), answer, "user %s has the password of %s", text.Name(name), text.Name(file))
+					return d.say(cmd.OutOrStdout(), answer, "set the password of user %s from %s", text.Name(name), text.Name(file))
 				}
-				return d.say(cmd.OutOrStdout(), answer, "user %s has the password %s, which is not shown again", text.Name(name), password)
+				return d.say(cmd.OutOrStdout(), answer, "user %s has the password %s, which will not be shown again", text.Name(name), password)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&file, "password-file", "", "file whose first line is the password; -: standard input")
-	cmd.Flags().BoolVar(&signs, "rocketmq", false, "also for RocketMQ's clients, which sign with the password: the cluster keeps it, encrypted")
-	cmd.Flags().Int32Var(&iterations, "iterations", scram.MinIterations, "how often the password is hashed, from 4096 to 16384")
+	cmd.Flags().StringVar(&file, "password-file", "", "file whose first line is the password; - for standard input")
+	cmd.Flags().BoolVar(&signs, "rocketmq", false, "also allow RocketMQ clients, which sign with the password; the cluster stores it encrypted")
+	cmd.Flags().Int32Var(&iterations, "iterations", scram.MinIterations, "SCRAM iteration count, from 4096 to 16384")
 	return cmd
 }
 
-// maxPasswordBytes is what a line may have that is taken for a password.
+// maxPasswordBytes limits the length of a password.
 const maxPasswordBytes = 4 << 10
 
-// readPassword takes the first line of a file.
+// readPassword returns the first line of a file.
 func readPassword(stdin io.Reader, flag, file string) (string, error) {
 	from := stdin
 	if file != "-" {
@@ -111,7 +111,7 @@ func readPassword(stdin io.Reader, flag, file string) (string, error) {
 	}
 	password := strings.TrimRight(line, "\r\n")
 	if password == "" || len(password) > maxPasswordBytes {
-		return "", fmt.Errorf("%w: the first line of %s is no password: it has %d bytes, must be from 1 to %d", errUsage, flag, len(password), maxPasswordBytes)
+		return "", fmt.Errorf("%w: invalid password in the first line of %s: length is %d bytes, must be from 1 to %d", errUsage, flag, len(password), maxPasswordBytes)
 	}
 	return password, nil
 }
@@ -149,7 +149,7 @@ func (d *dial) removeUser() *cobra.Command {
 		Use:     "remove NAME",
 		Short:   "Remove a user",
 		Example: "  duolog user remove alice",
-		Args:    exactly("a user's name"),
+		Args:    exactly("a user name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				err := c.RemoveUser(ctx, args[0])

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestUsersWhoSign: a user of the command line signs what it sends to a listener that asks for it.
+// TestSignedRequests checks that the command line signs its requests to a listener that requires signatures.
 func TestUsersWhoSign(t *testing.T) {
 	dir := t.TempDir()
 	key, password := filepath.Join(dir, "key"), filepath.Join(dir, "password")
@@ -67,7 +67,7 @@ func TestUsersComeAndGo(t *testing.T) {
 	if code, stderr := n.stop(); code != 0 {
 		t.Fatal(stderr)
 	}
-	// What the log has of users can be read, but for the secrets: they are neither printed as text nor as bytes.
+	// The log dump shows users but never their secrets, neither as text nor as bytes.
 	code, shown, stderr := command(t, "log", "dump", "metadata", "--data-dir", dir, "--payload")
 	if code != 0 || !strings.Contains(shown, "AlterUsers") || !strings.Contains(shown, "User:alice") || !strings.Contains(shown, "StoredKey:[hidden]") {
 		t.Errorf("code %d, %s%s", code, shown, stderr)
@@ -78,7 +78,7 @@ func TestUsersComeAndGo(t *testing.T) {
 	}
 }
 
-// A password may come from a pipe, and verbs connect more than once.
+// A password may come from a pipe, and commands connect more than once.
 func TestThePasswordIsReadOnce(t *testing.T) {
 	s := securityFlags{login: "alice", mechanism: "PLAIN", passwordFile: filepath.Join(t.TempDir(), "password")}
 	for _, content := range []string{"pencil", ""} {

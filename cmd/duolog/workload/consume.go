@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Consume reads everything that the topics have when it begins. p may be nil.
+// Consume reads all records that are in the topics when it starts. p may be nil.
 func Consume(ctx context.Context, o Options, p *Progress) (Result, error) {
 	if p == nil {
 		p = NewProgress()
@@ -35,7 +35,7 @@ func Consume(ctx context.Context, o Options, p *Progress) (Result, error) {
 	return r, err
 }
 
-// read takes record after record, and counts the bytes of their values.
+// read consumes record by record and counts the value bytes.
 func (o *Options) read(ctx context.Context, b broker, p *Progress) (time.Duration, int64, error) {
 	var began time.Time
 	var records int64
@@ -47,11 +47,11 @@ func (o *Options) read(ctx context.Context, b broker, p *Progress) (time.Duratio
 	return time.Since(began), bytes.Load(), err
 }
 
-// EndToEnd writes at Options.Rate and reads what it writes: the latency is from when a record was due to be written until a
-// consumer has it. With Options.Delay it is from when the delayed message fell due. p may be nil.
+// EndToEnd produces at Options.Rate and consumes the records. Latency is measured from a record's scheduled send time
+// to its receipt or, with Options.Delay, from its scheduled delivery time. p may be nil.
 func EndToEnd(ctx context.Context, o Options, p *Progress) (Result, error) {
 	if o.Rate <= 0 {
-		return Result{}, errors.New("a latency is only worth something at a fixed rate")
+		return Result{}, errors.New("measuring latency requires a fixed rate")
 	}
 	if p == nil {
 		p = NewProgress()
@@ -94,13 +94,13 @@ func EndToEnd(ctx context.Context, o Options, p *Progress) (Result, error) {
 	return o.result(what, p, took, true), err
 }
 
-// reader takes the records of one run in.
+// reader receives the records of one run.
 type reader struct {
 	run      uint64
 	progress *Progress
 	ready    chan struct{}
 
-	wanted atomic.Int64 // 0 until all is written
+	wanted atomic.Int64 // 0 until all records are produced
 	done   chan struct{}
 	once   sync.Once
 }
@@ -119,10 +119,10 @@ func (r *reader) take(value []byte) bool {
 
 func (r *reader) finish() { r.once.Do(func() { close(r.done) }) }
 
-// patience is how long the last records may take to arrive.
+// stallTimeout is how long to wait for outstanding records or responses.
 const patience = 30 * time.Second
 
-// await waits until everything that was written has come.
+// await waits until all produced records have been received.
 func (r *reader) await(ctx context.Context, written int64, delay time.Duration) error {
 	r.wanted.Store(written)
 	if r.progress.Records.Load() >= written {
@@ -134,6 +134,6 @@ func (r *reader) await(ctx context.Context, written int64, delay time.Duration) 
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-time.After(delay + patience):
-		return fmt.Errorf("of %d records that were acknowledged, %d have not come after %v", written, written-r.progress.Records.Load(), patience)
+		return fmt.Errorf("%d records were acknowledged, but %d were not received within %v", written, written-r.progress.Records.Load(), patience)
 	}
 }

@@ -1,12 +1,12 @@
-// Package workload puts a broker under load and measures it from outside, by either protocol: our own node, Apache Kafka, Apache
-// RocketMQ, whatever answers at an address. `duolog bench` is its face; the comparison with the originals runs the same code
-// against all of them.
+// Package workload generates load on a broker over either protocol and measures it from the client side. The broker can
+// be duolog, Apache Kafka or Apache RocketMQ. `duolog bench` is its command line, and the comparison benchmarks run the
+// same code against all three.
 //
-//	result, err := workload.Produce(ctx, workload.Options{Protocol: workload.Kafka, Address: "127.0.0.1:9092", Topic: "bench", ...}, nil)
+//	result, err := workload.Produce(ctx, workload.Options{Protocol: workload.Kafka, Topic: "bench", ...}, nil)
 //
-// With a rate, a record's time counts from the moment at which it was due, not from when the client got round to it: a broker
-// that stalls is charged for everything that should have been sent meanwhile ("coordinated omission").
+// At a fixed rate, a record's latency is measured from its scheduled send time, not from the actual one. This avoids
+// coordinated omission: a stall counts against every record that should have been sent during it.
 //
-// It owns franz-go in the binary. RocketMQ's side is package protocol/remoting/client: one connection, requests as many
-// at a time as are wanted. It starts no broker and keeps no results.
+// The Kafka side uses franz-go. The RocketMQ side uses protocol/remoting/client, with any number of concurrent requests
+// on one connection. The package starts no broker and stores no results.
 package workload

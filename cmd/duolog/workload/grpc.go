@@ -17,7 +17,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// grpcBroker sends and leases by RocketMQ 5's gRPC protocol. That protocol can't make topics or groups, so the rest goes by remoting.
+// grpcBroker produces and consumes over RocketMQ 5's gRPC protocol. That protocol cannot create topics or groups, so
+// those use remoting.
 type grpcBroker struct{ *rocketBroker }
 
 // grpcClient is one client with its connection.
@@ -27,9 +28,10 @@ type grpcClient struct {
 	headers metadata.MD
 }
 
-// connect starts a client and announces its settings, without which RocketMQ's proxy serves no consumer. The session lasts as long as ctx.
+// connect starts a client and sends its settings, which RocketMQ's proxy requires from consumers. The telemetry session
+// lasts until ctx is done.
 func (b grpcBroker) connect(ctx context.Context, settings *v2.Settings) (*grpcClient, error) {
-	// TLS, where it is wanted, is the dialer's.
+	// The dialer handles TLS.
 	conn, err := grpc.NewClient("passthrough:///"+b.options.GRPC, grpc.WithContextDialer(b.options.dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return nil, err
@@ -54,12 +56,12 @@ func (c *grpcClient) announce(ctx context.Context, settings *v2.Settings) error 
 	return outcome(answer.GetStatus(), err)
 }
 
-// named adds the client's headers to a call.
+// withHeaders adds the client's headers to a call.
 func (c *grpcClient) named(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, c.headers)
 }
 
-// outcome is the error of a call, or the refusal in its answer.
+// outcome returns the error of a call, or the error status in its response.
 func outcome(status *v2.Status, err error) error {
 	if code := status.GetCode(); err == nil && status != nil && code != v2.Code_OK && code != v2.Code_MESSAGE_NOT_FOUND {
 		return fmt.Errorf("%v: %s", code, status.GetMessage())
@@ -84,7 +86,7 @@ func (b grpcBroker) producer(ctx context.Context, _ []string, progress *Progress
 	}), nil
 }
 
-// lease is a simple consumer.
+// lease runs a simple consumer.
 func (b grpcBroker) lease(ctx context.Context, name string, topics []string, settled func(records, bytes int)) error {
 	group := &v2.Resource{Name: name}
 	c, err := b.connect(ctx, &v2.Settings{

@@ -15,17 +15,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// clientID is how the generator names itself.
+// clientID is the client id of the load generator.
 const clientID = "duolog-bench"
 
-// kafkaBroker is reached by franz-go with its defaults: idempotent, acks=all.
+// kafkaBroker uses franz-go with its defaults: idempotent, acks=all.
 type kafkaBroker struct {
 	options *Options
 	client  *kgo.Client
 	admin   *kadm.Client
 }
 
-// kafka is how a client of Kafka's connects, and what else it is told.
+// kafka returns the franz-go connection options, plus more.
 func (o *Options) kafka(more ...kgo.Opt) []kgo.Opt {
 	return append(append(more, kgo.SeedBrokers(o.Address), kgo.ClientID(clientID)), o.Security.Options()...)
 }
@@ -50,7 +50,7 @@ func (b *kafkaBroker) create(ctx context.Context, topic string, queues int) erro
 	}
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
-	for !b.known(ctx, topic) { // nodes of Apache Kafka learn of a topic one after another
+	for !b.known(ctx, topic) { // Apache Kafka propagates metadata asynchronously
 		select {
 		case <-again.C:
 		case <-ctx.Done():
@@ -60,7 +60,7 @@ func (b *kafkaBroker) create(ctx context.Context, topic string, queues int) erro
 	return nil
 }
 
-// known says whether every node tells who leads a topic's partitions, and these say so themselves.
+// known reports whether every node knows the topic and its leaders serve its partitions.
 func (b *kafkaBroker) known(ctx context.Context, topic string) bool {
 	nodes, err := b.admin.ListBrokers(ctx)
 	if err != nil {
@@ -79,13 +79,13 @@ func (b *kafkaBroker) known(ctx context.Context, topic string) bool {
 	return cmp.Or(err, ends.Error()) == nil
 }
 
-// kafkaInFlight is how many records a producer has under way unless it is told: enough to fill batches.
+// kafkaInFlight is the default in-flight limit per producer, large enough to fill batches.
 const kafkaInFlight = 20_000
 
-// kafkaBatch is the client's own default for the size of a batch.
+// kafkaBatch is franz-go's default maximum batch size.
 const kafkaBatch = 1_000_000
 
-// kafkaRequest is the client's own default for the size of a request.
+// kafkaRequest is franz-go's default maximum request size.
 const kafkaRequest = 100 << 20
 
 func (b *kafkaBroker) producer(ctx context.Context, _ []string, _ *Progress) (producer, error) {
@@ -101,7 +101,7 @@ func (b *kafkaBroker) producer(ctx context.Context, _ []string, _ *Progress) (pr
 	if err != nil {
 		return nil, err
 	}
-	if err := client.Ping(ctx); err != nil { // what connecting takes is no load
+	if err := client.Ping(ctx); err != nil { // connect before the measurement starts
 		client.Close()
 		return nil, err
 	}
@@ -110,7 +110,8 @@ func (b *kafkaBroker) producer(ctx context.Context, _ []string, _ *Progress) (pr
 
 type kafkaProducer struct{ client *kgo.Client }
 
-// A kafkaRecord is used again once it is answered. Else the generator would spend more on collecting garbage than a broker on the record.
+// A kafkaRecord is reused after its response. Otherwise the generator would spend more time on GC than the broker on
+// the record.
 type kafkaRecord struct {
 	kgo.Record
 	sent    record
@@ -140,7 +141,7 @@ func (p kafkaProducer) send(ctx context.Context, sent record) {
 func (p kafkaProducer) flush(ctx context.Context) error { return p.client.Flush(ctx) }
 func (p kafkaProducer) close()                          { p.client.Close() }
 
-// bounds are the first offsets of the topics' partitions, and their ends.
+// bounds returns the start and end offsets of the topics' partitions.
 func (b *kafkaBroker) bounds(ctx context.Context, topics []string) (first, end kadm.ListedOffsets, err error) {
 	if first, err = b.admin.ListStartOffsets(ctx, topics...); err != nil {
 		return nil, nil, err

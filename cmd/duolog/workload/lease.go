@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Lease reads the topics from their start as a new group that acknowledges each record, for Options.Time at most. The time counts from the first
-// confirmed acknowledgement, because joining a group may take seconds. p may be nil.
+// Lease consumes the topics from their start as a new group that acknowledges each record, for at most Options.Time.
+// Timing starts at the first confirmed acknowledgement, because joining a group may take seconds. p may be nil.
 func Lease(ctx context.Context, o Options, p *Progress) (Result, error) {
 	if p == nil {
 		p = NewProgress()
@@ -33,7 +33,7 @@ func Lease(ctx context.Context, o Options, p *Progress) (Result, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f := &failures{stop: cancel}
-	silent := time.AfterFunc(patience, func() { cancel(fmt.Errorf("group %s has got no record in %v", group, patience)) })
+	silent := time.AfterFunc(patience, func() { cancel(fmt.Errorf("group %s received no record in %v", group, patience)) })
 	defer silent.Stop()
 	began := sync.OnceValue(func() time.Time {
 		silent.Stop()

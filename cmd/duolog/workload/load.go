@@ -11,41 +11,42 @@ import (
 	"github.com/duolog/duolog/admin"
 )
 
-// Protocol is the one by which a broker is reached.
+// Protocol is the protocol used to reach a broker.
 type Protocol string
 
-// The protocols.
+// Supported protocols.
 const (
 	Kafka    Protocol = "kafka"
 	RocketMQ Protocol = "rocketmq"
 )
 
-// Options say what load to make.
+// Options configures a workload.
 type Options struct {
 	Protocol Protocol
-	Address  string // of any Kafka listener, or of a name server
-	GRPC     string // with RocketMQ: the gRPC listener or proxy that carries the messages; "": the remoting protocol does
-	Topic    string // made if it is missing
-	Topics   int    // so many, called Topic-0 and so on; 0 and 1: Topic itself
-	Queues   int    // of a topic that is made
-	Clients  int    // producers, or members of a group, each with a connection of its own
-	InFlight int    // records that a client may have under way; 0: 20,000 for Kafka, which sends them in batches, 64 for RocketMQ, and no more than 20 MB
-	Size     int    // bytes of a record
-	Batch    int    // most bytes of a batch, by Kafka's protocol; 0: the client's default
-	Request  int    // most bytes of a request, the same
+	Address  string // any Kafka listener, or a name server
+	GRPC     string // RocketMQ only: gRPC listener or proxy for messages; empty uses remoting
+	Topic    string // created if missing
+	Topics   int    // number of topics, named Topic-0 and so on; 0 or 1 uses Topic itself
+	Queues   int    // per created topic
+	Clients  int    // producers or group members, each with its own connection
+	InFlight int    // records per client; 0 means 20,000 for Kafka and 64 for RocketMQ, up to 20 MB
+	Size     int    // record size in bytes
+	Batch    int    // maximum Kafka batch size; 0 uses the client's default
+	Request  int    // maximum Kafka request size; 0 uses the client's default
 	Rate     float64
 	Time     time.Duration
-	Records  int64         // most records that are written; 0: as many as fit into the time
-	Delay    time.Duration // of delayed messages
-	Each     int           // records of a transaction
-	// Raw has Produce and Consume handle whole batches and no single record, by Kafka's protocol. Rate, Records and InFlight don't apply.
+	Records  int64         // maximum records to produce; 0 means no limit
+	Delay    time.Duration // delivery delay
+	Each     int           // records per transaction
+	// Raw makes Produce and Consume handle whole Kafka batches instead of records. Rate, Records and InFlight do not
+	// apply.
 	Raw bool
-	// OldTransactions has clients announce partitions to a transaction, as they did before Kafka 4.0.
+	// OldTransactions makes clients add partitions to a transaction explicitly, as before Kafka 4.0.
 	OldTransactions bool
-	Security        *admin.Security // how to connect
+	Security        *admin.Security // connection settings
 }
 
-// Result is what was measured.
+// Result holds the measurements of a workload.
 type Result struct {
 	What      string   `json:"what"`
 	Protocol  Protocol `json:"protocol"`
@@ -53,57 +54,60 @@ type Result struct {
 	Bytes     int64    `json:"bytes"`
 	Seconds   float64  `json:"seconds"`
 	PerSecond float64  `json:"recordsPerSecond"`
-	Refused   int64    `json:"refused,omitempty"` // sends that the broker was too busy for; they were tried again
-	// Transactions is how many were committed; Records are theirs.
+	Refused   int64    `json:"refused,omitempty"` // sends rejected as busy and retried
+	// Transactions is the number of committed transactions. Records counts their records.
 	Transactions int64 `json:"transactions,omitempty"`
-	// Unanswered are records that were under way when the load ended. The broker may have written them; they don't count.
+	// Pending is the number of records in flight at the end. The broker may have written them, but they are not
+	// counted.
 	Unanswered int64 `json:"unanswered,omitempty"`
-	// Latency is that of single records, or of commits; nil where it makes no sense.
+	// Latency is the latency of records or commits, or nil if the workload has none.
 	Latency *Latency `json:"latencyMs,omitempty"`
 }
 
-// Progress is what has been done so far; it may be read while a load runs.
+// Progress holds the counters of a workload. It may be read while the workload runs.
 type Progress struct {
 	Records atomic.Int64
-	Refused atomic.Int64 // sends that the broker was too busy for; they were tried again
+	Refused atomic.Int64 // sends rejected as busy and retried
 	Times   Times
 
 	sent    atomic.Int64
-	trouble *trouble // shared by the parts of a load
+	trouble *trouble // shared by all parts of a workload
 }
 
-// NewProgress is that of a load that has not begun.
+// NewProgress returns the Progress of a workload that has not started.
 func NewProgress() *Progress { return &Progress{trouble: &trouble{}} }
 
-// A broker is one that is reached by some protocol. Connections are closed by close.
+// A broker is a protocol-specific connection to the broker under test.
 type broker interface {
-	// create makes a topic unless it exists.
+	// create creates a topic unless it exists.
 	create(ctx context.Context, topic string, queues int) error
-	// producer has a connection of its own. It notes in p what the broker refused for the time being, and sends it again.
+	// producer returns a producer with its own connection. It retries sends that are rejected as busy and counts them
+	// in p.
 	producer(ctx context.Context, topics []string, p *Progress) (producer, error)
-	// refusal is why the broker takes no record, nil if it takes one or is not to be asked.
+	// probeWrite returns the error with which the broker rejects a record, or nil if it accepts one or probing is not
+	// needed.
 	refusal(ctx context.Context, topic string) error
-	// follow reads topics, from their first records or from their ends, until ctx ends or each returns false. Those who follow
-	// from the end are in place when it calls ready.
+	// follow consumes topics from their start or end until ctx is done or each returns false. It calls ready once the
+	// start offsets are fixed.
 	follow(ctx context.Context, topics []string, fromStart bool, ready func(records int64), each func(value []byte) bool) error
-	// newGroup makes a group that starts at the topics' first records, and says how many records it has to read.
+	// newGroup creates a group that starts at the topics' first records, and returns the number of records to consume.
 	newGroup(ctx context.Context, group string, topics []string) (records int64, err error)
-	// lease is one member of that group, with a connection of its own, until ctx ends. It tells of records when the broker has confirmed
-	// their acknowledgement.
+	// lease runs one member of that group on its own connection until ctx is done. It calls settled when the broker has
+	// confirmed acknowledgements.
 	lease(ctx context.Context, group string, topics []string, settled func(records, bytes int)) error
 	close()
 }
 
-// A record is one that is to be sent.
+// A record is a record to send.
 type record struct {
 	topic string
 	value []byte
-	at    time.Time // when it was to be sent
-	due   time.Time // when it is to be delivered; zero: at once
+	at    time.Time // scheduled send time
+	due   time.Time // delivery time; zero means immediately
 	done  func(at time.Time, err error)
 }
 
-// A producer's send waits while too many records are under way. A record's done is called once, from any goroutine.
+// A producer's send blocks while too many records are in flight. A record's done is called once, from any goroutine.
 type producer interface {
 	send(ctx context.Context, r record)
 	flush(ctx context.Context) error
@@ -117,7 +121,7 @@ func (o *Options) connect(ctx context.Context) (broker, error) {
 	case RocketMQ:
 		return newRocketMQ(ctx, o)
 	}
-	return nil, fmt.Errorf("protocol %q is neither kafka nor rocketmq", o.Protocol)
+	return nil, fmt.Errorf("unknown protocol %q; use kafka or rocketmq", o.Protocol)
 }
 
 func (o *Options) topics() []string {
@@ -140,10 +144,11 @@ func (o *Options) createAll(ctx context.Context, b broker) error {
 	return nil
 }
 
-// inFlightBytes bounds what a client has under way: large records would otherwise be sent for minutes after the load's time.
+// inFlightBytes limits a client's in-flight bytes. Otherwise large records would still be sent minutes after the
+// workload's end.
 const inFlightBytes = 20_000_000
 
-// inFlight is how many records a client may have under way. byDefault holds for small records, if nobody said a number.
+// inFlight returns a client's in-flight record limit: Options.InFlight if set, else byDefault capped by inFlightBytes.
 func (o *Options) inFlight(byDefault int) int {
 	if o.InFlight > 0 {
 		return o.InFlight
@@ -151,7 +156,7 @@ func (o *Options) inFlight(byDefault int) int {
 	return max(1, min(byDefault, inFlightBytes/max(o.Size, 1)))
 }
 
-// result sums a load up.
+// result builds the Result of a workload.
 func (o *Options) result(what string, p *Progress, took time.Duration, latency bool) Result {
 	r := Result{What: what, Protocol: o.Protocol, Records: p.Records.Load(), Seconds: took.Seconds()}
 	r.Refused = p.Refused.Load()
@@ -175,7 +180,7 @@ func (f *failures) note(err error) {
 	}
 }
 
-// failed is why a load was stopped, or nil.
+// failed returns the error that stopped a workload, or nil.
 func failed(ctx context.Context) error {
 	if err := context.Cause(ctx); err != nil && !errors.Is(err, errDone) {
 		return err
@@ -183,4 +188,4 @@ func failed(ctx context.Context) error {
 	return nil
 }
 
-var errDone = errors.New("the load is done")
+var errDone = errors.New("workload finished")

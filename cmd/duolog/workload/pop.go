@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// invisible outlasts a run: what is not acknowledged at its end must not come back and burden the next one.
+	// invisible is longer than a run, so that unacknowledged messages are not redelivered during the next run.
 	invisible = time.Hour
-	// unacknowledged is how many messages a consumer may have, as in Java's client (popThresholdForQueue).
+	// unacknowledged limits a consumer's in-flight messages, as in the Java client (popThresholdForQueue).
 	unacknowledged = 96
 )
 
-// queues are those of all topics.
+// queues returns the queues of all topics.
 func (b *rocketBroker) queues(ctx context.Context, topics []string) (all []client.Queue, _ error) {
 	for _, topic := range topics {
 		queues, err := b.client.Queues(ctx, topic)
@@ -61,13 +61,14 @@ func (b *rocketBroker) lease(ctx context.Context, group string, topics []string,
 	})
 }
 
-// popped is a message that waits for its acknowledgement.
+// popped is a message that has not been acknowledged yet.
 type popped struct {
 	bytes int
 	ack   func() error
 }
 
-// popAll works as RocketMQ's push consumers do: one pop at a time for each topic and broker, and beside it a request for each acknowledgement.
+// popAll works like RocketMQ's push consumer: one pop at a time per topic and broker, and one concurrent request per
+// acknowledgement.
 func (b *rocketBroker) popAll(ctx context.Context, topics []string, settled func(records, bytes int), pop func(context.Context, client.Queue, func(popped)) error) error {
 	queues, err := b.queues(ctx, topics)
 	if err != nil {
@@ -85,7 +86,7 @@ func (b *rocketBroker) popAll(ctx context.Context, topics []string, settled func
 		}
 	}
 	for _, q := range queues {
-		if q.Number > 0 { // the first queue stands for its broker
+		if q.Number > 0 { // one pop per broker, addressed by its first queue
 			continue
 		}
 		all.Go(func() (err error) {

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// stampBytes begin every record: the run's number, and when the record was due, or falls due, in ns.
+// stampBytes is the size of a record's prefix: the run id, and the scheduled send or delivery time in nanoseconds.
 const stampBytes = 16
 
-// filler is what records are made of: bytes that do not compress.
+// filler returns an incompressible record value.
 func filler(size int) []byte {
 	r := rand.New(rand.NewPCG(1, 2))
 	b := make([]byte, max(size, stampBytes))
@@ -29,7 +29,7 @@ func stamped(fill []byte, run uint64, at time.Time) []byte {
 	return value
 }
 
-// stampOf returns the time in a record of a run; false for others'.
+// stampOf returns the time in a record's prefix, or false if the record belongs to another run.
 func stampOf(value []byte, run uint64) (time.Time, bool) {
 	if len(value) < stampBytes || binary.BigEndian.Uint64(value) != run {
 		return time.Time{}, false
@@ -37,7 +37,7 @@ func stampOf(value []byte, run uint64) (time.Time, bool) {
 	return time.Unix(0, int64(binary.BigEndian.Uint64(value[8:]))), true
 }
 
-// Produce writes for Options.Time, as fast as the broker takes records or at Options.Rate. p may be nil.
+// Produce produces for Options.Time, at maximum rate or at Options.Rate. p may be nil.
 func Produce(ctx context.Context, o Options, p *Progress) (Result, error) {
 	if p == nil {
 		p = NewProgress()
@@ -61,10 +61,10 @@ func Produce(ctx context.Context, o Options, p *Progress) (Result, error) {
 	return r, err
 }
 
-// lastAnswers is how long a load waits, when its time is over, for the answers that are still missing.
+// flushTimeout is how long a workload waits for outstanding responses after its time is up.
 const lastAnswers = 2 * time.Second
 
-// write lets all clients write. With a run, records are stamped with the time at which they are due.
+// write runs all producers. If run is not 0, records are stamped with their scheduled time.
 func (o *Options) write(ctx context.Context, b broker, run uint64, p *Progress) (time.Duration, error) {
 	topics := o.topics()
 	clients := make([]producer, max(o.Clients, 1))
@@ -93,7 +93,7 @@ func (o *Options) write(ctx context.Context, b broker, run uint64, p *Progress) 
 	return time.Since(began), failed(ctx)
 }
 
-// flush waits for the last answers. A broker that is behind does not prolong the load: what it has not answered by then does not count.
+// flush waits for outstanding responses. A slow broker does not prolong the workload: later responses are not counted.
 func flush(ctx context.Context, c producer) error {
 	waiting, stop := context.WithTimeout(ctx, lastAnswers)
 	defer stop()
@@ -103,7 +103,7 @@ func flush(ctx context.Context, c producer) error {
 	return nil
 }
 
-// writer is one client that writes.
+// writer drives one producer.
 type writer struct {
 	*failures
 	options  *Options
@@ -114,7 +114,8 @@ type writer struct {
 	fill     []byte
 }
 
-// write sends record after record until the time is over, or all are sent. At a fixed rate the clients take turns.
+// write sends records until the time is up or all are sent. At a fixed rate, the send times are interleaved across
+// clients.
 func (w *writer) write(ctx context.Context, began time.Time, number, of int) {
 	done := w.answered
 	for i := number; ctx.Err() == nil; i += of {
@@ -143,14 +144,14 @@ func (w *writer) write(ctx context.Context, began time.Time, number, of int) {
 	}
 }
 
-// answered counts a record that was to be sent at some time.
+// onResponse counts a record whose scheduled send time was at.
 func (w *writer) answered(at time.Time, err error) {
 	if err != nil {
 		w.note(err)
 		return
 	}
 	w.progress.Records.Add(1)
-	if w.run == 0 { // else it is the reader who measures
+	if w.run == 0 { // otherwise the reader measures latency
 		w.progress.Times.Add(time.Since(at))
 	}
 }

@@ -19,10 +19,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A raw load sends and fetches whole batches by Kafka's protocol, and handles no single record. A client library takes more time for a record than a
-// broker does; on the broker's machine it hides what the broker could do for clients elsewhere. A raw load sends no batch again.
+// A raw workload produces and fetches whole Kafka batches without per-record work. A client library spends more CPU per
+// record than a broker, so on the broker's machine it would hide the throughput available to remote clients. A raw
+// workload never retries a batch.
 
-// A share is partitions of one topic that one node leads, and that fit into one request.
+// A partitionSet holds partitions of one topic that have the same leader and fit into one request.
 type share struct {
 	topic      string
 	id         kadm.TopicID
@@ -30,7 +31,7 @@ type share struct {
 	partitions []int32
 }
 
-// shares cuts the topics' partitions into shares of so many at most.
+// partitionSets splits the topics' partitions into sets of at most limit partitions.
 func (b *kafkaBroker) shares(ctx context.Context, topics []string, most int) ([]share, error) {
 	found, err := b.admin.ListTopics(ctx, topics...)
 	if err = cmp.Or(err, found.Error()); err != nil {
@@ -54,23 +55,25 @@ func (b *kafkaBroker) shares(ctx context.Context, topics []string, most int) ([]
 	return all, nil
 }
 
-// rawRequests is how many requests a raw producer has under way, as an idempotent producer may.
+// rawRequests is the number of in-flight requests per raw client, the limit of an idempotent producer.
 const rawRequests = 5
 
-// recordOverhead is the most that a record without key and headers adds to its value.
+// recordOverhead is the maximum encoding overhead of a record without key and headers.
 const recordOverhead = 16
 
-// rawProducer is one request under way. It has a producer id of its own, so the order of requests on the connection does not matter.
+// rawProducer keeps one request in flight. It has its own producer id, so the order of requests on the connection does
+// not matter.
 type rawProducer struct {
 	client   *kgo.Client
 	producer message.Producer
 	shares   []share
-	records  []message.Record // of every batch
+	records  []message.Record // the records of every batch
 	options  *Options
 	progress *Progress
 }
 
-// writeRaw is write for a raw load. When a partition's leader changes, as they do in a new cluster, it looks the leaders up and goes on with new producers.
+// writeRaw is the raw equivalent of write. After a leader change, which is common in a new cluster, it refreshes the
+// leaders and continues with new producers.
 func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (took time.Duration, err error) {
 	for giveUp := time.Now().Add(patience); ; time.Sleep(busyWait) {
 		before := p.Records.Load()
@@ -92,7 +95,7 @@ func leaderChanged(err error) bool {
 	return errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.LeaderNotAvailable)
 }
 
-// writeToLeaders writes for some time to the nodes that lead now.
+// writeToLeaders produces to the current leaders for the given duration.
 func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting time.Duration) (time.Duration, error) {
 	o := b.options
 	batch := cmp.Or(o.Batch, kafkaBatch)
@@ -133,7 +136,7 @@ func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting t
 	return time.Since(began), failed(ctx)
 }
 
-// newProducerID asks until the broker has one: Apache Kafka fetches a block of them first.
+// newProducerID retries until the broker returns a producer id. Apache Kafka must first allocate a block of them.
 func newProducerID(ctx context.Context, client *kgo.Client) (id int64, epoch int16, err error) {
 	for end := time.Now().Add(patience); ; time.Sleep(busyWait) {
 		answer, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, client)
@@ -146,7 +149,7 @@ func newProducerID(ctx context.Context, client *kgo.Client) (id int64, epoch int
 	}
 }
 
-// write gives each of its partitions a batch, round after round.
+// write sends one batch to each of the producer's partitions per round.
 func (r *rawProducer) write(ctx context.Context, end time.Time) error {
 	for {
 		now := time.Now().UnixMilli()
@@ -179,7 +182,7 @@ func (r *rawProducer) send(ctx context.Context, s *share, batch message.Batch) e
 		return err
 	}
 	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != len(s.partitions) {
-		return errors.New("the broker's answer lacks partitions")
+		return errors.New("produce response is missing partitions")
 	}
 	for _, p := range answer.Topics[0].Partitions {
 		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
@@ -191,13 +194,13 @@ func (r *rawProducer) send(ctx context.Context, s *share, batch message.Batch) e
 	return nil
 }
 
-// What a raw consumer asks for, as Kafka's consumers do by default.
+// Fetch limits of a raw consumer, equal to the defaults of Kafka's consumer.
 const (
 	rawPartitionBytes = 1 << 20
 	rawPartitions     = 50
 )
 
-// readRaw is Consume for a raw load. It has one fetch under way at each node, and counts the bytes of batches.
+// readRaw is the raw equivalent of read. It keeps one fetch in flight per node and counts batch bytes.
 func (b *kafkaBroker) readRaw(ctx context.Context, p *Progress) (took time.Duration, bytes int64, err error) {
 	topics := b.options.topics()
 	first, end, err := b.bounds(ctx, topics)
@@ -242,7 +245,7 @@ type rawReader struct {
 	bytes      int64
 }
 
-// read fetches a share's partitions up to their ends.
+// read fetches the partitions of a set up to their end offsets.
 func (r *rawReader) read(ctx context.Context, s *share) error {
 	next := map[int32]int64{}
 	for _, p := range s.partitions {
@@ -272,9 +275,9 @@ func (r *rawReader) read(ctx context.Context, s *share) error {
 	}
 }
 
-// count goes through the headers of an answer's batches. The last one of a partition may be cut off.
+// count scans the batch headers in a response. A partition's last batch may be truncated.
 func (r *rawReader) count(s *share, answer *kmsg.FetchResponse, next map[int32]int64) error {
-	const counted = 12 // bytes of a batch that its length leaves out
+	const counted = 12 // header bytes not included in the batch length
 	before := r.bytes
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {
@@ -294,7 +297,7 @@ func (r *rawReader) count(s *share, answer *kmsg.FetchResponse, next map[int32]i
 		}
 	}
 	if r.bytes == before {
-		return cmp.Or(kerr.ErrorForCode(answer.ErrorCode), errors.New("a fetch below the end brings no batch"))
+		return cmp.Or(kerr.ErrorForCode(answer.ErrorCode), errors.New("fetch below the end offset returned no batch"))
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// scripted serves one partition of topic "orders", and answers each Produce request with what script says for its number.
+// scripted serves one partition of topic "orders". The nth Produce request fails with script(n).
 func scripted(t *testing.T, script func(number int64) *kerr.Error) string {
 	var rows []kafka.API
 	var requests atomic.Int64
@@ -50,7 +50,7 @@ func scripted(t *testing.T, script func(number int64) *kerr.Error) string {
 	l, err := wire.Listen("127.0.0.1:0", wire.Options{Name: "KAFKA"})
 	must.OK(t, err)
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = l.Serve(server.Serve) }) // it says that it was closed
+	serving.Go(func() { _ = l.Serve(server.Serve) }) // returns an error when closed
 	t.Cleanup(func() {
 		must.OK(t, l.Close(context.Background()))
 		serving.Wait()
@@ -58,7 +58,7 @@ func scripted(t *testing.T, script func(number int64) *kerr.Error) string {
 	return l.Addr().String()
 }
 
-// A raw load goes on after a change of leader, and ends at any other refusal.
+// A raw workload continues after a leader change and stops on any other error.
 func TestARawLoadOutlastsAChangeOfLeader(t *testing.T) {
 	const accepted = 3 * rawRequests
 	address := scripted(t, func(number int64) *kerr.Error {

@@ -30,12 +30,12 @@ func newRocketMQ(ctx context.Context, o *Options) (broker, error) {
 	return &rocketBroker{o, c}, nil
 }
 
-// dial connects to a broker of RocketMQ's.
+// dial connects to a RocketMQ broker.
 func (o *Options) dial(ctx context.Context, address string) (net.Conn, error) {
 	return o.Security.Dial(ctx, "tcp", address)
 }
 
-func (b *rocketBroker) close() { _ = b.client.Close() } // everything has its answer
+func (b *rocketBroker) close() { _ = b.client.Close() } // all responses have been read
 
 func (b *rocketBroker) create(ctx context.Context, topic string, queues int) error {
 	if found, err := b.client.Queues(ctx, topic); err == nil && len(found) > 0 {
@@ -44,10 +44,10 @@ func (b *rocketBroker) create(ctx context.Context, topic string, queues int) err
 	return b.client.CreateTopic(ctx, topic, queues)
 }
 
-// refusal has nothing to add: refusals are answers here, and end a load or are noted.
+// probeWrite is not needed for RocketMQ: a rejected send either ends the workload or is recorded as busy.
 func (b *rocketBroker) refusal(context.Context, string) error { return nil }
 
-// rocketInFlight is how many messages a producer has under way unless it is told, each with a request of its own.
+// rocketInFlight is the default number of in-flight messages per producer, each in its own request.
 const rocketInFlight = 64
 
 func (b *rocketBroker) producer(ctx context.Context, topics []string, progress *Progress) (producer, error) {
@@ -73,13 +73,13 @@ func (b *rocketBroker) producer(ctx context.Context, topics []string, progress *
 	}), nil
 }
 
-// pullMessages is what RocketMQ's consumers ask for at a time.
+// pullMessages is the batch size of RocketMQ's consumers.
 const pullMessages = 32
 
 // pullWait is how long a pull waits for messages.
 const pullWait = 15 * time.Second
 
-// follow pulls all queues side by side, as a push consumer does.
+// follow pulls all queues concurrently, like a push consumer.
 func (b *rocketBroker) follow(ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool) error {
 	type place struct {
 		queue    client.Queue

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// senders is a producer that makes a request for each message. It has a goroutine for each message that may be under way.
+// senders is a producer that sends one request per message, with one goroutine per in-flight message.
 type senders struct {
 	connection io.Closer
 	request    func(sending) (busy bool, err error)
 	progress   *Progress
 	work       chan sending
 	running    sync.WaitGroup
-	unsent     sync.WaitGroup // messages without an answer
+	unsent     sync.WaitGroup // in-flight messages
 }
 
 type sending struct {
@@ -37,11 +37,11 @@ func (p *senders) run() {
 	}
 }
 
-// busyWait is how long a producer waits before it sends again what a busy broker has refused.
+// busyWait is the backoff before resending a message that the broker rejected as busy.
 const busyWait = 10 * time.Millisecond
 
-// sendOne sends until the broker takes the message: Apache RocketMQ refuses what has waited for 200 ms, and leaves it to clients to try
-// again. The time goes on.
+// sendOne retries until the broker accepts the message. Apache RocketMQ rejects a request that was queued for 200 ms
+// and expects the client to retry. Retries count toward latency.
 func (p *senders) sendOne(s sending) error {
 	for {
 		busy, err := p.request(s)
@@ -80,5 +80,5 @@ func (p *senders) flush(ctx context.Context) error {
 func (p *senders) close() {
 	close(p.work)
 	p.running.Wait()
-	_ = p.connection.Close() // everything has its answer
+	_ = p.connection.Close() // all responses have been read
 }

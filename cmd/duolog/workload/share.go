@@ -35,7 +35,8 @@ func (b *kafkaBroker) newGroup(ctx context.Context, group string, topics []strin
 	return records, nil
 }
 
-// lease is a member of a share group that accepts what a poll brought and waits for the broker's confirmation, like Java's commitSync.
+// lease runs a share group member that accepts each poll's records and waits for the confirmation, like Java's
+// commitSync.
 func (b *kafkaBroker) lease(ctx context.Context, group string, topics []string, settled func(records, bytes int)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

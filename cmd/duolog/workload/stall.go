@@ -10,18 +10,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A broker that takes no records for a while may take some later, so clients try again, and say nothing. Whoever measures wants to
-// know: after a moment the broker is asked why, and after patience the load ends with what it said.
+// Clients silently retry when a broker rejects records temporarily. To explain such a stall, the workload probes the
+// broker after probeAfter, and fails with the broker's error after stallTimeout.
 
-// moment is how long a broker may take no record before it is asked why.
+// probeAfter is how long a stall lasts before the broker is probed.
 const moment = 3 * time.Second
 
-// trouble is what a broker answered last that was not what a client wanted.
+// stallReason holds the last error returned by the broker.
 type trouble struct{ last atomic.Pointer[string] }
 
 func (t *trouble) note(what string) { t.last.Store(&what) }
 
-// Trouble is why the broker takes nothing, as far as it said; "" if it said nothing.
+// StallReason returns the broker's last error, or "" if there was none.
 func (p *Progress) Trouble() string {
 	if what := p.trouble.last.Load(); what != nil {
 		return *what
@@ -29,7 +29,8 @@ func (p *Progress) Trouble() string {
 	return ""
 }
 
-// awaitProgress ends a load that waits for answers and gets none for patience. Ask lets the broker say why it takes no record.
+// awaitProgress stops a workload that has records in flight but gets no response for stallTimeout. probe fetches the
+// broker's reason.
 func (p *Progress) awaitProgress(ctx context.Context, ask func(context.Context) error, stop context.CancelCauseFunc) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -56,14 +57,14 @@ func (p *Progress) awaitProgress(ctx context.Context, ask func(context.Context) 
 }
 
 func (p *Progress) stalled() error {
-	err := fmt.Errorf("the broker has taken no record for %v", patience)
+	err := fmt.Errorf("the broker has accepted no record for %v", patience)
 	if why := p.Trouble(); why != "" {
 		err = fmt.Errorf("%w: %s", err, why)
 	}
 	return err
 }
 
-// refusal writes one record past the client that tries again, and returns the broker's own words if it takes none.
+// probeWrite writes one record without retries and returns the broker's error.
 func (b *kafkaBroker) refusal(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, moment)
 	defer cancel()

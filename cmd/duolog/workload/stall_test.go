@@ -13,14 +13,14 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestALoadThatStandsStillSaysWhy: records without an answer end a load, none under way do not.
+// TestStallReportsReason checks that a workload fails when in-flight records get no response, but not when it is idle.
 func TestALoadThatStandsStillSaysWhy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p, began := NewProgress(), time.Now()
 		ctx, cancel := context.WithCancelCause(t.Context())
 		defer cancel(nil)
 		go p.awaitProgress(ctx, func(context.Context) error { return errors.New("the disk is full") }, cancel)
-		time.Sleep(10 * patience) // nothing is under way
+		time.Sleep(10 * patience) // no records in flight
 		if ctx.Err() != nil || p.Trouble() != "" {
 			t.Fatalf("an idle load ended: %v, %q", context.Cause(ctx), p.Trouble())
 		}
@@ -35,7 +35,7 @@ func TestALoadThatStandsStillSaysWhy(t *testing.T) {
 	})
 }
 
-// TestRefusal hears the broker's own words.
+// TestProbeWrite checks that the probe returns the broker's error message.
 func TestRefusal(t *testing.T) {
 	b := duolog.Start(t, duolog.Options{MaxMessageBytes: 10_000})
 	for size, want := range map[int]string{100: "", 20_000: "limit"} {
@@ -51,7 +51,7 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
-// slowBroker takes every record and answers none before each has waited for answer.
+// slowBroker accepts every record and responds after latency.
 type slowBroker struct {
 	broker
 	answer time.Duration
@@ -92,7 +92,7 @@ func (p *slowProducer) flush(ctx context.Context) error {
 
 func (p *slowProducer) close() { p.waiting.Wait() }
 
-// TestALoadEndsWhenItsTimeIsOver: a broker that is far behind gets a moment for its last answers, and no more.
+// TestLoadEndsOnTime checks that a slow broker gets only flushTimeout for its outstanding responses.
 func TestALoadEndsWhenItsTimeIsOver(t *testing.T) {
 	for _, c := range []struct {
 		answer, took time.Duration
@@ -111,7 +111,7 @@ func TestALoadEndsWhenItsTimeIsOver(t *testing.T) {
 	}
 }
 
-// TestWhatIsUnderWayIsBounded by its bytes, unless somebody said a number of records.
+// TestInFlightLimit checks that in-flight records are limited by their size, unless InFlight is set.
 func TestWhatIsUnderWayIsBounded(t *testing.T) {
 	for _, c := range []struct{ size, said, want int }{{100, 0, 20_000}, {1000, 0, 20_000}, {100_000, 0, 200}, {32 << 20, 0, 1}, {100_000, 5000, 5000}} {
 		if got := (&Options{Size: c.size, InFlight: c.said}).inFlight(kafkaInFlight); got != c.want {

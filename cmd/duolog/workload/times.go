@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Times counts durations in buckets of a sixty-fourth of their size, from a microsecond to some hours. It may be added to and
-// read from any goroutine.
+// Histogram counts durations from a microsecond to several hours, with a relative bucket width of 1/64. It is safe for
+// concurrent use.
 type Times struct {
 	buckets [64 * 40]atomic.Int64
 	most    atomic.Int64 // µs
@@ -21,7 +21,7 @@ func (t *Times) Add(d time.Duration) {
 	}
 }
 
-// bucketOf: below 64 µs each has its own; beyond, sixty-four share each doubling.
+// bucketOf returns a duration's bucket: one per microsecond below 64 µs, then 64 per doubling.
 func bucketOf(us int64) int {
 	if us < 64 {
 		return int(us)
@@ -30,7 +30,7 @@ func bucketOf(us int64) int {
 	return min(64*(shift+1)+int(us>>shift)-64, 64*40-1)
 }
 
-// highest is the longest duration of a bucket, in µs.
+// highest returns the upper bound of a bucket, in µs.
 func highest(bucket int) int64 {
 	if bucket < 64 {
 		return int64(bucket)
@@ -39,7 +39,7 @@ func highest(bucket int) int64 {
 	return int64(bucket%64+64+1)<<shift - 1
 }
 
-// Count is how many were added.
+// Count returns the number of recorded durations.
 func (t *Times) Count() (n int64) {
 	for i := range t.buckets {
 		n += t.buckets[i].Load()
@@ -47,7 +47,7 @@ func (t *Times) Count() (n int64) {
 	return n
 }
 
-// At returns the duration that a share of all does not exceed; 0 if there are none.
+// At returns the duration at a quantile, or 0 if there are none.
 func (t *Times) At(share float64) time.Duration {
 	want := int64(share * float64(t.Count()))
 	for i, sum := 0, int64(0); i < len(t.buckets); i++ {
@@ -58,7 +58,7 @@ func (t *Times) At(share float64) time.Duration {
 	return 0
 }
 
-// Latency is what is told of durations, in ms.
+// Latency holds latency percentiles in milliseconds.
 type Latency struct {
 	P50  float64 `json:"p50"`
 	P99  float64 `json:"p99"`
@@ -66,7 +66,7 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-// Latency sums the durations up.
+// Latency returns the percentiles of the recorded durations.
 func (t *Times) Latency() Latency {
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	return Latency{ms(t.At(.5)), ms(t.At(.99)), ms(t.At(.999)), float64(t.most.Load()) / 1000}

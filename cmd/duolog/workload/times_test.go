@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestTimesAreExactToTheirBucket: a share is never told shorter than it was, and at most a sixty-fourth longer.
+// TestHistogramPrecision checks that a quantile is never underestimated, and is overestimated by at most 1/64.
 func TestTimesAreExactToTheirBucket(t *testing.T) {
 	var all Times
 	for us := range 100_000 {

@@ -11,17 +11,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// Transactions commits transactions of Options.Each records, spread over the topic's partitions, for Options.Time. Each client has a transactional
-// id of its own and waits for a commit before it begins the next transaction. Latency is that of commits. p may be nil.
+// Transactions commits transactions of Options.Each records, spread over the topic's partitions, for Options.Time. Each
+// client has its own transactional id and waits for a commit before it begins the next transaction. Latency is commit
+// latency. p may be nil.
 func Transactions(ctx context.Context, o Options, p *Progress) (Result, error) {
 	if p == nil {
 		p = NewProgress()
 	}
 	if o.Protocol != Kafka {
-		return Result{}, fmt.Errorf("transactions of many records are Kafka's, and the protocol is %s", o.Protocol)
+		return Result{}, fmt.Errorf("transactions require the kafka protocol, not %s", o.Protocol)
 	}
 	if o.Each < 1 {
-		return Result{}, fmt.Errorf("a transaction has %d records, and needs 1 at least", o.Each)
+		return Result{}, fmt.Errorf("records per transaction is %d, must be at least 1", o.Each)
 	}
 	b, err := newKafka(&o)
 	if err != nil {
@@ -65,7 +66,7 @@ type transactor struct {
 	fill   []byte
 }
 
-// transactor makes a producer whose first transaction is over, so that it has its producer id.
+// transactor creates a producer and commits one transaction, so that it has a producer id before the measurement.
 func (o *Options) transactor(ctx context.Context, number int) (transactor, error) {
 	options := []kgo.Opt{
 		kgo.TransactionalID(fmt.Sprintf("%s-%s-%d", clientID, o.Topic, number)),
@@ -101,7 +102,7 @@ func (t *transactor) commit(ctx context.Context, o *Options, p *Progress) error 
 	}
 	began := time.Now()
 	if err := t.client.EndTransaction(ctx, kgo.TryCommit); err != nil {
-		return fmt.Errorf("commit a transaction: %w", err)
+		return fmt.Errorf("commit transaction: %w", err)
 	}
 	p.Times.Add(time.Since(began))
 	p.Records.Add(int64(o.Each))
