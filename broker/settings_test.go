@@ -18,6 +18,7 @@ import (
 // TestConfigurationDocument holds docs/configuration.md to the table of settings.
 func TestConfigurationDocument(t *testing.T) {
 	generated.Part(t, "../docs/configuration.md", "settings", settingsDocument())
+	generated.Part(t, "../docs/migration-settings.md", "migration settings", migrationSettingsDocument())
 }
 
 func settingsDocument() string {
@@ -30,9 +31,13 @@ func settingsDocument() string {
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, s.Doc, normal, s.Range(), s.Holds(), strings.Join(s.OtherNames(), ", "))
 		}
 	}
-	b.WriteString("\n## Settings that only Kafka or RocketMQ have\n\nFiles and variables may have them. `duolog config explain NAME` says the same.\n")
+	return b.String()
+}
+
+func migrationSettingsDocument() string {
+	var b strings.Builder
 	for _, section := range ForeignSettings() {
-		fmt.Fprintf(&b, "\n### %s\n\n| Setting | Here | If it is set |\n|---|---|---|\n", section.Title)
+		fmt.Fprintf(&b, "\n## %s\n\n| Setting | In duolog | If it is set |\n|---|---|---|\n", section.Title)
 		for _, f := range section.Settings {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.Join(strings.Fields(f.Names), "`, `"), f.Doc, f.Then())
 		}

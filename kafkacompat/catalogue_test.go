@@ -13,23 +13,23 @@ import (
 	"github.com/duolog/duolog/internal/manual/generated"
 )
 
-// lesson is one entry of the catalogue: what went wrong between clients and some broker once, as a rule, and the tests that
-// hold us to it.
+// lesson is one catalogue entry: a known interoperability problem between clients and a broker, stated as a rule, with
+// the tests that enforce it.
 type lesson struct {
-	id   string // as in the catalogue, in its order
-	from string // where it was learned: repo#number, repo (request), a Kafka ticket, or the test of a client's suite
+	id   string // catalogue id; entries are in id order
+	from string // source: repo#number, repo (request), a Kafka ticket, or a test of a client's suite
 	rule string // one sentence
-	// unserved is what a client is answered today, where the rule is about something that is not served yet.
+	// unserved describes the current response, if the rule concerns an unsupported feature.
 	unserved string
-	// tests hold the rule, or what is answered instead: names of test functions, those of other packages behind their directory
-	// and a dot.
+	// tests names the test functions that check the rule, or the unserved response. Tests of other packages are
+	// prefixed with their directory and a dot.
 	tests []string
 }
 
-// source is what a lesson may name as the place where it was learned.
+// source matches a valid lesson source.
 var source = regexp.MustCompile(`^[\w.-]+/[\w.-]+(#\d+| \(\w+\))$|^KAFKA-\d+$|^(librdkafka|franz-go) test \w+$`)
 
-// TestCatalogue holds every lesson to a test that exists, and docs/compatibility.md to the lessons.
+// TestCatalogue checks that every lesson names existing tests, and that the documentation matches the lessons.
 func TestCatalogue(t *testing.T) {
 	known := map[string]map[string]bool{}
 	for i, l := range lessons {
@@ -60,10 +60,10 @@ func TestCatalogue(t *testing.T) {
 	if len(lessons) != goLessons+otherLessons {
 		t.Errorf("there are %d lessons, the catalogue has %d", len(lessons), goLessons+otherLessons)
 	}
-	generated.Part(t, compatibilityPage, "kafka lessons", lessonTable())
+	generated.Part(t, "lessons.md", "kafka lessons", lessonTable())
 }
 
-// The catalogue has two parts: what befell clients in Go, and what befell all.
+// The catalogue has two parts: problems of Go clients, and problems of all clients.
 const goLessons, otherLessons = 4, 62
 
 func lessonID(i int) string {
@@ -73,7 +73,7 @@ func lessonID(i int) string {
 	return fmt.Sprint("I-", i-goLessons+1)
 }
 
-// splitTest takes the directory of a test, seen from the module's root, off its name.
+// splitTest splits a qualified test name into its directory, relative to the module root, and the function name.
 func splitTest(name string) (dir, test string) {
 	if i := strings.LastIndex(name, "."); i >= 0 {
 		return name[:i], name[i+1:]

@@ -51,13 +51,13 @@ func medians(rows [][]measured) []measured {
 }
 
 // A part's section of the page stands between two marks.
-func beginMark(part string) string { return "<!-- " + part + ": written by make bench-peers -->\n" }
+func beginMark(part string) string { return "<!-- " + part + ": written by make bench SUITE=peers -->\n" }
 
 const endMark = "<!-- end -->"
 
 // publish prints a part's text with its method, and puts both into the page.
 func (s settings) publish(part, text string) error {
-	text += fmt.Sprintf("\n`make bench-peers PEERSFLAGS='-only %s -rounds %d -time %v'` on %s, with %s.\n",
+	text += fmt.Sprintf("\n`make bench SUITE=peers PEERSFLAGS='-only %s -rounds %d -time %v'` on %s, with %s.\n",
 		part, s.rounds, s.duration, time.Now().Format("2006-01-02"), machine())
 	fmt.Printf("\n%s%s\n\n", text, versions(s.binary))
 	if s.document == "" {

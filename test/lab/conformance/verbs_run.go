@@ -22,7 +22,7 @@ func RunVerbs(ctx context.Context, args []string) (err error) {
 	f := flag.NewFlagSet("mqadmin", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
 	cache := f.String("cache", ".cache/conformance", "where Apache RocketMQ is installed")
-	page := f.String("page", "docs/compatibility-rocketmq.md", "the page that gets the table")
+	page := f.String("page", "docs/mqadmin.md", "the page that gets the table")
 	logs := f.String("logs", "bin", "the folder that gets all that mqadmin prints, in a file for each cluster")
 	_ = f.Parse(args) // ends the program if it fails
 	home, err := clients.Install(ctx, clients.Servers, *cache, os.Stdout)

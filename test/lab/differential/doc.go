@@ -6,7 +6,7 @@
 //	for _, f := range findings { … f.Known … }
 //
 // probes*.go list the requests, apart.go what differs between any two clusters (ids, ports, times), and known.go each
-// difference that is left, with its reason. docs/compatibility.md shows that list; a difference that is not in it, and an
+// difference that is left, with its reason. README.md shows that list; a difference that is not in it, and an
 // entry that no longer differs, are failures. `make conformance-peers` runs it.
 //
 // It compares one answer to one request. What a sequence of requests does to a client is package conformance's matter.

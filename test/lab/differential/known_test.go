@@ -11,14 +11,14 @@ import (
 	"github.com/duolog/duolog/internal/manual/generated"
 )
 
-// TestDifferencesDocument holds docs/compatibility.md to the list in code.
+// TestDifferencesDocument holds README.md to the list in code.
 func TestDifferencesDocument(t *testing.T) {
 	var table bytes.Buffer
 	table.WriteString("| API | Where | What | Kafka → duolog | Why |\n|---|---|---|---|---|\n")
 	for _, d := range Differences {
 		fmt.Fprintf(&table, "| %s | %s | %s | %s → %s | %s |\n", cell(d.API), cell(d.Probe), cell(d.Path), cell(d.Kafka), cell(d.Ours), d.Reason)
 	}
-	generated.Part(t, "../../../docs/compatibility.md", "differences", table.String())
+	generated.Part(t, "README.md", "differences", table.String())
 }
 
 // cell shows a pattern in a table.

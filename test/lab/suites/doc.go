@@ -8,6 +8,6 @@
 // Go's tests are compiled from a copy of their module, in which port numbers are replaced, and are run as they are. sarama's cut
 // connections and stop brokers: toxiproxy, which they expect, stands between, and a command `docker` of ours does what they ask of
 // `docker compose`. Of librdkafka's tests some numbers are run, once for each protocol of consumer groups. suites.go says for each suite
-// how it is run, which of its tests fail or skip themselves, and why; docs/compatibility.md shows that. What is not listed there must pass,
+// how it is run, which of its tests fail or skip themselves, and why; README.md shows that. What is not listed there must pass,
 // and what is listed must not.
 package suites

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/manual/generated"
 )
 
-// TestSuitesDocument holds docs/compatibility.md to the list in code.
+// TestSuitesDocument holds README.md to the list in code.
 func TestSuitesDocument(t *testing.T) {
 	var table bytes.Buffer
 	table.WriteString("| Suite | Tests that don't pass | | Why |\n|---|---|---|---|\n")
@@ -21,7 +21,7 @@ func TestSuitesDocument(t *testing.T) {
 			fmt.Fprintf(&table, "| %s | `%s` | %s | %s |\n", s.name, strings.ReplaceAll(e.tests, "|", `\|`), how, e.reason)
 		}
 	}
-	generated.Part(t, "../../../docs/compatibility.md", "suites of clients", table.String())
+	generated.Part(t, "README.md", "suites of clients", table.String())
 }
 
 // TestReport plants one result of each kind.
