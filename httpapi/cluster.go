@@ -68,7 +68,7 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 		err = nil // the result shows that there is no leader
 	}
 	if err == nil && out.Quorum.Leader >= 0 {
-		out.Placement, _ = k.Placement(c.ctx, false) // the rest is of use without it
+		out.Placement, _ = k.Placement(c.ctx, false) // the rest is useful without it
 	}
 	return out, err
 }
@@ -103,7 +103,7 @@ func nodesOf(img *image.Image, figures []broker.NodeFigures) []node {
 func votes(img *image.Image, id image.NodeID) bool {
 	q, ok := img.Quorum()
 	if !ok {
-		return true // the cluster never had another node
+		return true // a single-node cluster
 	}
 	m, _ := q.Member(id)
 	return m.Voter
@@ -121,7 +121,7 @@ func shardsOf(img *image.Image) []shard {
 	return all
 }
 
-// checkNode refuses the id of a node that is not registered.
+// checkNode rejects the id of an unregistered node.
 func (c *call) checkNode(id int32) error {
 	if _, ok := c.node.Image().Node(image.NodeID(id)); !ok {
 		return fmt.Errorf("node %d %w", id, broker.ErrNotFound)

@@ -13,7 +13,8 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Any node answers for all, as the caller. Leaders may change at any time, so every step waits for its state.
+// Any node serves requests for the whole cluster, as the caller's principal. Leaders may change at any time, so every
+// step waits for its expected state.
 func TestThreeNodes(t *testing.T) {
 	controllers, err := loopback.FreeAddresses(3)
 	must.OK(t, err)
@@ -22,7 +23,8 @@ func TestThreeNodes(t *testing.T) {
 	var starting errgroup.Group
 	for i := range nodes {
 		starting.Go(func() (err error) {
-			// Anonymous callers may do everything: a node that lost the caller's name would refuse nothing.
+			// Anonymous is a super user, so a node that lost the caller's principal would deny nothing and fail the
+			// test.
 			nodes[i], err = open(t, plainListeners+",CONTROLLER://"+controllers[i], voters, fmt.Sprint("node.id=", i+1), withPermissions, "super.users=User:ANONYMOUS")
 			return err
 		})
@@ -59,7 +61,7 @@ func TestThreeNodes(t *testing.T) {
 
 	conn, err := net.Dial("tcp", nodes[2].address(broker.Kafka))
 	must.OK(t, err)
-	defer func() { _ = conn.Close() }() // the node has closed it
+	defer func() { _ = conn.Close() }() // already closed by the node
 	c.await(200, "GET /clients", `"node":3,"address":"`+conn.LocalAddr().String())
 	c.await(404, "DELETE /clients?node=3&address="+conn.LocalAddr().String())
 	if _, err := conn.Read(make([]byte, 1)); err == nil {

@@ -24,7 +24,7 @@ type deadLetterRow struct {
 func listDeadLetterGroups(c *call, in paging) (page[deadLetterRow], error) {
 	topics, silent := c.node.Topics(c.caller)
 	groups, _ := c.node.Groups(c.caller)
-	// The retry topics of a group that pops have longer names, so their readers tell whose they are.
+	// The retry topics of a POP group have longer names, so their owner is identified by the group that consumes them.
 	owners, unread := map[string]string{}, map[string]int64{}
 	for _, g := range groups {
 		for _, l := range g.Lags {
@@ -68,10 +68,10 @@ type resent struct {
 
 func resendDeadLetters(c *call, r *client.Client, in toGroup[redrive]) (resent, error) {
 	if in.Body.Places != nil && len(in.Body.Places) == 0 {
-		return resent{}, invalid("places is empty; leave it out to resend all")
+		return resent{}, invalid("places is empty; omit it to resend all")
 	}
-	// This may take long, and what is interrupted would be sent twice: it goes on while the caller waits.
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{}) // respond sets the next one
+	// A resend may take long, and an interrupted one causes duplicates, so it runs for as long as the caller waits.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{}) // respond sets a new deadline
 	n, _, err := admin.ResendDeadLetters(c.r.Context(), r, in.Group, c.rocketName(in.Body.To), in.Body.Places)
 	return resent{n}, err
 }

@@ -78,7 +78,7 @@ type recalled struct {
 func recallDelayed(c *call, r *client.Client, in struct{ Body recall }) (out recalled, err error) {
 	for _, handle := range in.Body.Handles {
 		if _, _, err := admin.Recall(c.ctx, r, handle); err != nil {
-			return out, fmt.Errorf("%w (%s recalled before)", err, text.Count(out.Recalled, "message"))
+			return out, fmt.Errorf("%w (%s already recalled)", err, text.Count(out.Recalled, "message"))
 		}
 		out.Recalled++
 	}
@@ -96,7 +96,7 @@ type delivered struct {
 
 func deliverDelayed(c *call, r *client.Client, in struct{ Body delivery }) (delivered, error) {
 	if (in.Body.Topic == "") == (len(in.Body.Handles) == 0) {
-		return delivered{}, invalid("give either topic or handles")
+		return delivered{}, invalid("specify either topic or handles")
 	}
 	n, err := admin.DeliverNow(c.ctx, r, c.rocketName(in.Body.Topic), in.Body.Handles)
 	return delivered{n}, err

@@ -59,7 +59,7 @@ type ofGroup struct {
 	Group string `query:"group,required"`
 }
 
-// toGroup is a request about a group with a body.
+// toGroup is a request with a group parameter and a body.
 type toGroup[Body any] struct {
 	ofGroup
 	Body Body

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// One request scans about so much at most.
+// Approximate scan limits per request.
 const (
 	maxScannedRecords = 50_000
 	maxScannedBytes   = 16 << 20
@@ -53,15 +53,15 @@ func (q *messagesQuery) check() error {
 	starts := []bool{q.From != "", q.Offset != nil, !q.Time.IsZero(), q.After != "", q.Before != "", q.Group != "", q.Key != "", q.ID != ""}
 	switch {
 	case len(slices.DeleteFunc(starts, func(given bool) bool { return !given })) > 1:
-		return invalid("give only one of from, offset, time, after, before, group, key and id")
+		return invalid("specify only one of from, offset, time, after, before, group, key and id")
 	case q.From != "" && q.From != "earliest" && q.From != "latest":
 		return invalid("from is %.100q, must be earliest or latest", q.From)
 	case q.Offset != nil && q.Partition == nil:
-		return invalid("offset needs a partition")
+		return invalid("offset requires partition")
 	case q.Tag != "" && q.Filter != "":
-		return invalid("give tag or filter, not both; a filter can ask for TAGS = 'paid'")
+		return invalid("specify tag or filter, not both; a filter can test TAGS = 'paid'")
 	case q.Key+q.ID != "" && q.Tag+q.Filter+q.Contains != "":
-		return invalid("key and id don't go with tag, filter or contains")
+		return invalid("key and id cannot be combined with tag, filter or contains")
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func readMessages(c *call, r *client.Client, in messagesQuery) (out messagePage,
 	return out, err
 }
 
-// lookUp asks the index of keys.
+// lookUp finds messages by key or id in the key index.
 func lookUp(c *call, r *client.Client, in *messagesQuery) (messagePage, error) {
 	if err := c.reserve(); err != nil {
 		return messagePage{}, err
@@ -101,7 +101,7 @@ func lookUp(c *call, r *client.Client, in *messagesQuery) (messagePage, error) {
 	return messagePage{Messages: admin.ShowAll(found), Scanned: int64(len(found))}, err
 }
 
-// scan reads a page. At the end of the topic it waits as long as it was asked to.
+// scan reads a page. At the end of the topic it waits for up to WaitMs.
 func scan(c *call, r *client.Client, in *messagesQuery) (out messagePage, err error) {
 	o, err := in.options(c)
 	if err != nil {
@@ -157,7 +157,7 @@ func committed(c *call, k *admin.Client, q *messagesQuery) (admin.Cursor, error)
 	return k.Committed(c.ctx, q.Group, c.kafkaName(q.Topic))
 }
 
-// formatCursor writes partitions with their offsets in characters that URLs leave alone: 0-17.1-42.
+// formatCursor formats partition offsets with URL-safe characters: 0-17.1-42.
 func formatCursor(at admin.Cursor) string {
 	var parts []string
 	for _, partition := range slices.Sorted(maps.Keys(at)) {
@@ -173,7 +173,7 @@ func parseCursor(text string) (admin.Cursor, error) {
 		partition, errPartition := strconv.ParseUint(left, 10, 31)
 		offset, errOffset := strconv.ParseUint(right, 10, 63)
 		if errPartition != nil || errOffset != nil {
-			return nil, invalid("%.100q is no cursor; take next or previous of a page of messages", text)
+			return nil, invalid("invalid cursor %.100q; use next or previous from a page of messages", text)
 		}
 		at[int32(partition)] = int64(offset)
 	}

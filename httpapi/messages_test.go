@@ -33,7 +33,7 @@ func TestFindingMessages(t *testing.T) {
 			t.Errorf("%s finds %q, want %q", query, got, want)
 		}
 	}
-	for i := range 10 { // so many that the node says where to look
+	for i := range 10 { // enough topics for the node to narrow the search
 		c.want(200, fmt.Sprintf(`POST /topics {"name":"t.%d"}`, i))
 	}
 	c.want(200, "POST /topics/orders/messages/0/0/resend?to=t.7")
@@ -71,7 +71,7 @@ func TestStoredDataStaysData(t *testing.T) {
 	}
 }
 
-// Pages have each match once, in either direction, whether they end at their limit or at the bound of a scan.
+// Pages contain each match once, in either direction, whether they end at the page limit or the scan limit.
 func TestPaging(t *testing.T) {
 	c := start(t, plainListeners)
 	k := c.kafka()

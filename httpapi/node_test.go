@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { leaks.TestMain(m) }
 
 const plainListeners = "listeners=PLAINTEXT://127.0.0.1:0,ROCKETMQ://127.0.0.1:0,HTTP://127.0.0.1:0"
 
-// caller sends requests to one node. Copies may have other headers.
+// caller sends requests to one node. Copies may have different headers.
 type caller struct {
 	t       *testing.T
 	node    *broker.Broker
@@ -88,7 +88,7 @@ type answer struct {
 	body   string
 }
 
-// send takes a method, a path and perhaps a body, with blanks between them.
+// send sends a request of the form "METHOD path [body]".
 func (c caller) send(request string) answer {
 	c.t.Helper()
 	words := append(strings.SplitN(request, " ", 3), "")
@@ -97,14 +97,14 @@ func (c caller) send(request string) answer {
 	r.Header, r.Host = c.header, c.header.Get("Host")
 	response, err := c.client.Do(r)
 	must.OK(c.t, err)
-	defer func() { _ = response.Body.Close() }() // only read
+	defer func() { _ = response.Body.Close() }() // read-only
 	body, err := io.ReadAll(response.Body)
 	must.OK(c.t, err)
 	checkAnswer(c.t, r, response.StatusCode, body)
 	return answer{response.StatusCode, response.Header, string(body)}
 }
 
-// is says whether an answer has a status and all parts. It must lack those that begin with "!".
+// is reports whether a response has the status and contains all parts. Parts that begin with "!" must be absent.
 func (a answer) is(status int, parts []string) bool {
 	return a.status == status && !slices.ContainsFunc(parts, func(part string) bool {
 		part, absent := strings.CutPrefix(part, "!")
@@ -121,7 +121,7 @@ func (c caller) want(status int, request string, parts ...string) answer {
 	return a
 }
 
-// await asks until the cluster has come to a state.
+// await repeats a request until the response matches.
 func (c caller) await(status int, request string, parts ...string) (a answer) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
@@ -152,7 +152,7 @@ func (c caller) rocketMQ(r *remoting.Command) {
 	c.t.Helper()
 	rocket, err := client.Dial(c.t.Context(), c.address(broker.RocketMQ))
 	must.OK(c.t, err)
-	defer func() { _ = rocket.Close() }() // it has its answer
+	defer func() { _ = rocket.Close() }() // the response has been read
 	_, err = rocket.Ask(c.t.Context(), r)
 	must.OK(c.t, err)
 }

@@ -3,8 +3,8 @@ info:
   title: duolog HTTP API
   version: "1"
   description: >-
-    Any node that serves clients answers for the whole cluster, with the permissions of the caller.
-    Names of groups and users are query parameters, because they may be any text.
+    Any node that serves clients serves requests for the whole cluster, authorized as the caller.
+    Group and user names are query parameters, because they may contain any characters.
 servers:
   - url: /api/v1
 security: [{}, {password: []}, {token: []}, {certificate: []}]
@@ -13,8 +13,8 @@ paths:
     get:
       operationId: getSession
       tags: [session]
-      summary: Tell who the caller is
-      description: Needs no login.
+      summary: Describe the caller's session
+      description: Requires no authentication.
       responses:
         "200":
           description: OK
@@ -35,7 +35,7 @@ paths:
               properties:
                 user: {type: string}
                 password: {type: string}
-                token: {type: string, description: An OAuth token instead}
+                token: {type: string, description: An OAuth token as an alternative to user and password}
       responses:
         "200":
           description: OK
@@ -62,8 +62,8 @@ paths:
     get:
       operationId: getOverview
       tags: [cluster]
-      summary: Sum up the cluster
-      description: Needs Describe on the cluster.
+      summary: Get a summary of the cluster
+      description: Requires Describe on the cluster.
       responses:
         "200":
           description: OK
@@ -104,7 +104,7 @@ paths:
     delete:
       operationId: cancelDrain
       tags: [cluster]
-      summary: Keep the replicas that are still moving
+      summary: Cancel a drain and keep the replicas that have not moved yet
       parameters:
         - {name: node, in: path, required: true, schema: {type: integer}}
       responses:
@@ -122,7 +122,7 @@ paths:
     delete:
       operationId: removeNode
       tags: [cluster]
-      summary: Forget a node that has stopped for good
+      summary: Unregister a permanently stopped node
       parameters:
         - {name: node, in: path, required: true, schema: {type: integer}}
       responses:
@@ -132,7 +132,7 @@ paths:
     put:
       operationId: addVoter
       tags: [cluster]
-      summary: Let a node vote
+      summary: Promote an observer to voter
       parameters:
         - {name: node, in: path, required: true, schema: {type: integer}}
       responses:
@@ -141,7 +141,7 @@ paths:
     delete:
       operationId: removeVoter
       tags: [cluster]
-      summary: Let a voter only follow
+      summary: Demote a voter to observer
       parameters:
         - {name: node, in: path, required: true, schema: {type: integer}}
       responses:
@@ -153,7 +153,7 @@ paths:
       tags: [cluster]
       summary: List a node's settings
       parameters:
-        - {name: node, in: query, schema: {type: integer}, description: Default is the node that answers}
+        - {name: node, in: query, schema: {type: integer}, description: Defaults to the node that serves the request}
       responses:
         "200":
           description: OK
@@ -164,7 +164,7 @@ paths:
     patch:
       operationId: changeSettings
       tags: [cluster]
-      summary: Change settings while nodes run
+      summary: Change dynamic settings
       parameters:
         - {name: node, in: query, schema: {type: integer}}
         - {name: allNodes, in: query, schema: {type: boolean}}
@@ -184,9 +184,9 @@ paths:
     get:
       operationId: listClients
       tags: [cluster]
-      summary: List the connections of clients to all nodes
+      summary: List the client connections of all nodes
       parameters:
-        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: search, in: query, schema: {type: string}, description: Case-insensitive substring of the name}
         - {name: sort, in: query, schema: {type: string, enum: [name, address, since]}}
         - {name: desc, in: query, schema: {type: boolean}}
         - {name: offset, in: query, schema: {type: integer}}
@@ -201,14 +201,14 @@ paths:
                 required: [items, total, silent]
                 properties:
                   items: {type: array, items: {$ref: "#/components/schemas/Client"}}
-                  total: {type: integer, description: Rows that match}
-                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+                  total: {type: integer, description: Number of matching rows}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not respond. Their statistics are missing}
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: disconnectClient
       tags: [cluster]
       summary: Close a connection
-      description: Needs Alter on the cluster. Most clients connect again.
+      description: Requires Alter on the cluster. Most clients reconnect.
       parameters:
         - {name: node, in: query, required: true, schema: {type: integer}}
         - {name: address, in: query, required: true, schema: {type: string}}
@@ -221,7 +221,7 @@ paths:
       tags: [topics]
       summary: List topics
       parameters:
-        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: search, in: query, schema: {type: string}, description: Case-insensitive substring of the name}
         - {name: sort, in: query, schema: {type: string, enum: [name, partitions, records, bytes, rate]}}
         - {name: desc, in: query, schema: {type: boolean}}
         - {name: offset, in: query, schema: {type: integer}}
@@ -237,8 +237,8 @@ paths:
                 required: [items, total, silent]
                 properties:
                   items: {type: array, items: {$ref: "#/components/schemas/TopicRow"}}
-                  total: {type: integer, description: Rows that match}
-                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+                  total: {type: integer, description: Number of matching rows}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not respond. Their statistics are missing}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createTopic
@@ -329,8 +329,8 @@ paths:
       summary: Delete records and keep the topic
       parameters:
         - {name: topic, in: path, required: true, schema: {type: string}}
-        - {name: partition, in: query, schema: {type: integer}, description: Default is all}
-        - {name: before, in: query, schema: {type: integer, format: int64}, description: Only records below this offset. Needs partition}
+        - {name: partition, in: query, schema: {type: integer}, description: Defaults to all partitions}
+        - {name: before, in: query, schema: {type: integer, format: int64}, description: Only records below this offset. Requires partition}
       responses:
         "204": {description: Done}
         default: {$ref: "#/components/responses/Error"}
@@ -339,16 +339,16 @@ paths:
       operationId: readMessages
       tags: [messages]
       summary: "Read, search or follow a topic"
-      description: "At most one of from, offset, time, after, before, group, key and id says where to read. Without any, the page has the last messages. Messages are always oldest first. One request scans about 50,000 records or 16 MiB at most."
+      description: "At most one of from, offset, time, after, before, group, key and id selects the start position. By default the page has the newest messages. Messages are always sorted oldest first. One request scans at most about 50,000 records or 16 MiB."
       parameters:
         - {name: topic, in: path, required: true, schema: {type: string}}
         - {name: from, in: query, schema: {type: string, enum: [earliest, latest]}}
-        - {name: offset, in: query, schema: {type: integer, format: int64}, description: Needs partition}
-        - {name: time, in: query, schema: {type: string, format: date-time}, description: First stored at or after this time}
-        - {name: after, in: query, schema: {type: string}, description: The next of an earlier page}
-        - {name: before, in: query, schema: {type: string}, description: The previous of an earlier page}
-        - {name: group, in: query, schema: {type: string}, description: Begin at the committed offsets of this group}
-        - {name: key, in: query, schema: {type: string}, description: A whole key. Uses the index}
+        - {name: offset, in: query, schema: {type: integer, format: int64}, description: Requires partition}
+        - {name: time, in: query, schema: {type: string, format: date-time}, description: Start at the first message stored at or after this time}
+        - {name: after, in: query, schema: {type: string}, description: The next cursor of a previous page}
+        - {name: before, in: query, schema: {type: string}, description: The previous cursor of a previous page}
+        - {name: group, in: query, schema: {type: string}, description: Start at the committed offsets of this group}
+        - {name: key, in: query, schema: {type: string}, description: Exact message key. Uses the index}
         - {name: id, in: query, schema: {type: string}, description: A unique id or an offset message id. Uses the index}
         - {name: partition, in: query, schema: {type: integer}}
         - {name: tag, in: query, schema: {type: string}, description: "One tag, or several as in a || b"}
@@ -356,7 +356,7 @@ paths:
         - {name: contains, in: query, schema: {type: string}, description: "Text in the key, a property or the body"}
         - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
         - {name: waitMs, in: query, schema: {type: integer}, description: How long to wait for the first message. At most 25000}
-        - {name: maxBodyBytes, in: query, schema: {type: integer}, description: Cut longer bodies. Default is whole bodies}
+        - {name: maxBodyBytes, in: query, schema: {type: integer}, description: Truncate longer bodies. By default bodies are complete}
       responses:
         "200":
           description: OK
@@ -368,7 +368,7 @@ paths:
       operationId: produce
       tags: [messages]
       summary: Send messages
-      description: Messages are sent in order. An error says how many were stored before it.
+      description: Messages are sent in order. An error reports how many were already stored.
       parameters:
         - {name: topic, in: path, required: true, schema: {type: string}}
       requestBody:
@@ -425,7 +425,7 @@ paths:
         - {name: topic, in: path, required: true, schema: {type: string}}
         - {name: partition, in: path, required: true, schema: {type: integer}}
         - {name: offset, in: path, required: true, schema: {type: integer, format: int64}}
-        - {name: to, in: query, schema: {type: string}, description: Another topic}
+        - {name: to, in: query, schema: {type: string}, description: Target topic. Defaults to the same topic}
       responses:
         "200":
           description: OK
@@ -437,8 +437,8 @@ paths:
     get:
       operationId: trace
       tags: [messages]
-      summary: Tell what became of the messages with a key or an id
-      description: Bodies are cut at 4 KiB.
+      summary: Trace the messages with a key or an id
+      description: Bodies are truncated to 4 KiB.
       parameters:
         - {name: key, in: query, required: true, schema: {type: string}}
         - {name: topic, in: query, schema: {type: string}}
@@ -456,7 +456,7 @@ paths:
       tags: [groups]
       summary: List groups with their lag
       parameters:
-        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: search, in: query, schema: {type: string}, description: Case-insensitive substring of the name}
         - {name: sort, in: query, schema: {type: string, enum: [name, members, lag, lagMs]}}
         - {name: desc, in: query, schema: {type: boolean}}
         - {name: offset, in: query, schema: {type: integer}}
@@ -472,8 +472,8 @@ paths:
                 required: [items, total, silent]
                 properties:
                   items: {type: array, items: {$ref: "#/components/schemas/GroupRow"}}
-                  total: {type: integer, description: Rows that match}
-                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+                  total: {type: integer, description: Number of matching rows}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not respond. Their statistics are missing}
         default: {$ref: "#/components/responses/Error"}
   /group:
     get:
@@ -554,7 +554,7 @@ paths:
     post:
       operationId: resetGroup
       tags: [groups]
-      summary: Move the offsets of a group without members
+      summary: Reset the offsets of a group without members
       parameters:
         - {name: group, in: query, required: true, schema: {type: string}}
       requestBody:
@@ -568,9 +568,9 @@ paths:
                 to: {type: string, enum: [earliest, latest, offset, time, shift]}
                 offset: {type: integer, format: int64}
                 time: {type: string, format: date-time}
-                stored: {type: boolean, description: Go by when records were stored}
+                stored: {type: boolean, description: Use the store time instead of the record timestamp}
                 shift: {type: integer, format: int64}
-                topics: {type: object, additionalProperties: {type: array, items: {type: integer}}, description: Partitions by topic. An empty list means all. Default is where the group has offsets}
+                topics: {type: object, additionalProperties: {type: array, items: {type: integer}}, description: Partitions by topic. An empty list means all. Defaults to the partitions with committed offsets}
                 dryRun: {type: boolean}
       responses:
         "200":
@@ -583,7 +583,7 @@ paths:
     post:
       operationId: commit
       tags: [groups]
-      summary: Commit what was read by HTTP
+      summary: Commit offsets for messages read over HTTP
       parameters:
         - {name: group, in: query, required: true, schema: {type: string}}
       requestBody:
@@ -595,7 +595,7 @@ paths:
               required: [topic, cursor]
               properties:
                 topic: {type: string}
-                cursor: {type: string, description: The next of a page of messages}
+                cursor: {type: string, description: The next cursor of a page of messages}
       responses:
         "204": {description: Done}
         default: {$ref: "#/components/responses/Error"}
@@ -604,9 +604,9 @@ paths:
       operationId: listDeadLetterGroups
       tags: [dead letters]
       summary: List the groups that have retries or dead letters
-      description: Their messages are read as those of any topic.
+      description: Read their messages like those of any other topic.
       parameters:
-        - {name: search, in: query, schema: {type: string}, description: Part of a name in any case}
+        - {name: search, in: query, schema: {type: string}, description: Case-insensitive substring of the name}
         - {name: sort, in: query, schema: {type: string, enum: [name, messages, retries, last]}}
         - {name: desc, in: query, schema: {type: boolean}}
         - {name: offset, in: query, schema: {type: integer}}
@@ -621,8 +621,8 @@ paths:
                 required: [items, total, silent]
                 properties:
                   items: {type: array, items: {$ref: "#/components/schemas/DeadLetterRow"}}
-                  total: {type: integer, description: Rows that match}
-                  silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+                  total: {type: integer, description: Number of matching rows}
+                  silent: {type: array, items: {type: integer}, description: Nodes that did not respond. Their statistics are missing}
         default: {$ref: "#/components/responses/Error"}
   /dlq/resend:
     post:
@@ -638,8 +638,8 @@ paths:
             schema:
               type: object
               properties:
-                places: {type: array, items: {type: string}, description: "Each is BROKER/PARTITION@OFFSET, and stays a dead letter. Default is all, which are then deleted"}
-                to: {type: string, description: A topic. Default is the group's retry topic}
+                places: {type: array, items: {type: string}, description: "Dead letters to resend, as BROKER/PARTITION@OFFSET. They are not deleted. By default all are resent and then deleted"}
+                to: {type: string, description: Target topic. Defaults to the group's retry topic}
       responses:
         "200":
           description: OK
@@ -673,7 +673,7 @@ paths:
     get:
       operationId: listDelayed
       tags: [delayed messages]
-      summary: List delayed messages in the order in which they fall due
+      summary: List delayed messages in order of delivery time
       parameters:
         - {name: topic, in: query, schema: {type: string}}
         - {name: key, in: query, schema: {type: string}, description: Searches the first 10000 of each shard}
@@ -687,7 +687,7 @@ paths:
                 type: object
                 required: [pending, delayed]
                 properties:
-                  pending: {type: integer, format: int64, description: In all topics}
+                  pending: {type: integer, format: int64, description: Number of pending messages in all topics}
                   delayed: {type: array, items: {$ref: "#/components/schemas/Delayed"}}
         default: {$ref: "#/components/responses/Error"}
   /delayed/due:
@@ -697,7 +697,7 @@ paths:
       summary: Count delayed messages by due time
       parameters:
         - {name: topic, in: query, schema: {type: string}}
-        - {name: spanMs, in: query, schema: {type: integer, format: int64}, description: From now. Default is an hour}
+        - {name: spanMs, in: query, schema: {type: integer, format: int64}, description: Time span starting now. Defaults to one hour}
         - {name: buckets, in: query, schema: {type: integer}, description: Default 60 and at most 1000}
       responses:
         "200":
@@ -710,7 +710,7 @@ paths:
     post:
       operationId: recallDelayed
       tags: [delayed messages]
-      summary: Take delayed messages back
+      summary: Recall delayed messages
       requestBody:
         required: true
         content:
@@ -744,7 +744,7 @@ paths:
               type: object
               properties:
                 handles: {type: array, items: {type: string}}
-                topic: {type: string, description: All of this topic instead}
+                topic: {type: string, description: Deliver all messages of this topic instead of those in handles}
       responses:
         "200":
           description: OK
@@ -762,7 +762,7 @@ paths:
       tags: [transactions]
       summary: List open transactions of both protocols
       parameters:
-        - {name: limit, in: query, schema: {type: integer}, description: Of each kind. Default 50 and at most 1000}
+        - {name: limit, in: query, schema: {type: integer}, description: Per protocol. Default 50 and at most 1000}
       responses:
         "200":
           description: OK
@@ -835,8 +835,8 @@ paths:
               required: [user]
               properties:
                 user: {type: string}
-                password: {type: string, description: Default is a random one}
-                rocketmq: {type: boolean, description: Also for signatures of RocketMQ's clients}
+                password: {type: string, description: Defaults to a generated password}
+                rocketmq: {type: boolean, description: Also store the password for verifying RocketMQ request signatures}
       responses:
         "200":
           description: OK
@@ -847,7 +847,7 @@ paths:
                 required: [user]
                 properties:
                   user: {type: string}
-                  password: {type: string, description: Only if the node made it}
+                  password: {type: string, description: Present only if the node generated it}
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: removeUser
@@ -862,8 +862,8 @@ paths:
     get:
       operationId: listACLs
       tags: [security]
-      summary: List rules
-      description: Answers 409 while permissions are off.
+      summary: List ACLs
+      description: Returns 409 if authorization is disabled.
       parameters:
         - {name: user, in: query, schema: {type: string}}
         - {name: resource, in: query, schema: {type: string}}
@@ -877,7 +877,7 @@ paths:
     post:
       operationId: addACL
       tags: [security]
-      summary: Add rules
+      summary: Add ACLs
       requestBody:
         required: true
         content:
@@ -887,7 +887,7 @@ paths:
               required: [user, action, resource]
               properties:
                 user: {type: string}
-                action: {type: string, description: "As duolog acl takes it, such as read"}
+                action: {type: string, description: "An action of duolog acl, such as read"}
                 resource: {type: string, description: "topic:NAME, group:NAME, transactionalid:NAME or cluster"}
                 host: {type: string}
                 deny: {type: boolean}
@@ -901,7 +901,7 @@ paths:
     delete:
       operationId: removeACLs
       tags: [security]
-      summary: Remove the rules that match
+      summary: Remove matching ACLs
       parameters:
         - {name: user, in: query, required: true, schema: {type: string}}
         - {name: action, in: query, schema: {type: string}}
@@ -919,10 +919,10 @@ paths:
     get:
       operationId: explainACL
       tags: [security]
-      summary: Say whether a user may do something
+      summary: Check whether a user is authorized for an action
       parameters:
         - {name: user, in: query, required: true, schema: {type: string}}
-        - {name: action, in: query, required: true, schema: {type: string}, description: "As duolog acl takes it, such as read"}
+        - {name: action, in: query, required: true, schema: {type: string}, description: "An action of duolog acl, such as read"}
         - {name: resource, in: query, required: true, schema: {type: string}, description: "topic:NAME, group:NAME, transactionalid:NAME or cluster"}
         - {name: from, in: query, schema: {type: string}, description: The client's IP address}
       responses:
@@ -955,7 +955,7 @@ paths:
     patch:
       operationId: changeQuota
       tags: [security]
-      summary: Set or remove limits
+      summary: Set or remove quota limits
       requestBody:
         required: true
         content:
@@ -977,7 +977,7 @@ components:
     certificate: {type: mutualTLS}
   responses:
     Error:
-      description: The request has failed
+      description: The request failed
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Error"}
@@ -987,18 +987,18 @@ components:
       required: [code, message]
       properties:
         code: {type: string, enum: [invalid, login_required, login_failed, forbidden, api_closed, cross_site, unknown_host, not_found, method_not_allowed, conflict, too_large, unsupported_media_type, refused, unavailable]}
-        message: {type: string, description: A sentence in English that names the cause}
+        message: {type: string, description: The error message in English}
     Session:
       type: object
       required: [principal, loggedIn, loginRequired, permissions, version, node, bootstrap, kafka, nameServer]
       properties:
         principal: {type: string, description: "Such as User:alice or User:ANONYMOUS"}
         loggedIn: {type: boolean}
-        loginRequired: {type: boolean, description: Nothing else is served until the caller logs in}
-        permissions: {type: boolean, description: An authorizer is on}
+        loginRequired: {type: boolean, description: Other routes require the caller to authenticate first}
+        permissions: {type: boolean, description: Authorization is enabled}
         version: {type: string}
         node: {type: integer}
-        bootstrap: {type: string, description: An address for duolog --bootstrap. Empty until a required login}
+        bootstrap: {type: string, description: An address for duolog --bootstrap. Empty while loginRequired is true}
         kafka: {type: string, description: "The address for Kafka clients, if any"}
         nameServer: {type: string, description: "The address for RocketMQ clients, if any"}
     Overview:
@@ -1008,7 +1008,7 @@ components:
         health: {type: string, enum: [ok, warning, critical]}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}
         nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
-        topics: {type: integer, description: Without internal ones}
+        topics: {type: integer, description: Excludes internal topics}
         partitions: {type: integer}
         bytes: {type: integer, format: int64}
         groups: {type: integer}
@@ -1024,13 +1024,13 @@ components:
       properties:
         code: {type: string, enum: [node_down, no_quorum, partitions_offline, under_replicated, disk_nearly_full, disk_full]}
         node: {type: integer}
-        count: {type: integer, description: Partitions}
+        count: {type: integer, description: Number of affected partitions}
     Rate:
       type: object
       required: [time, kafkaIn, kafkaOut, rocketmqIn, rocketmqOut]
       properties:
-        time: {type: integer, format: int64, description: ms since 1970}
-        kafkaIn: {type: number, description: "Messages a second, as are the others"}
+        time: {type: integer, format: int64, description: Unix time in milliseconds}
+        kafkaIn: {type: number, description: "Messages per second, like the other rates"}
         kafkaOut: {type: number}
         rocketmqIn: {type: number}
         rocketmqOut: {type: number}
@@ -1044,12 +1044,12 @@ components:
         up: {type: boolean}
         drained: {type: boolean}
         listeners: {type: array, items: {$ref: "#/components/schemas/Listener"}}
-        version: {type: string, description: Empty if it does not answer}
-        started: {type: integer, format: int64, description: ms since 1970}
+        version: {type: string, description: Empty if the node does not respond}
+        started: {type: integer, format: int64, description: Unix time in milliseconds}
         dataDir: {type: string}
         diskFree: {type: integer, format: int64}
         diskTotal: {type: integer, format: int64}
-        diskDaysLeft: {type: number, description: At the rate of the last 10 minutes. Absent while the logs do not grow}
+        diskDaysLeft: {type: number, description: Days until the disk is full at the rate of the last 10 minutes. Absent if the logs are not growing}
         clients: {type: integer}
     Listener:
       type: object
@@ -1080,7 +1080,7 @@ components:
         shards: {type: array, items: {$ref: "#/components/schemas/ShardPlacement"}}
         moves: {type: array, items: {$ref: "#/components/schemas/ShardMove"}, description: The first 200 planned moves}
         replicaSkew: {type: integer, description: Replicas on the most loaded node minus those on the least loaded}
-        leaderSkew: {type: integer, description: The same for preferred leaders}
+        leaderSkew: {type: integer, description: Like replicaSkew for preferred leaders}
     NodePlacement:
       type: object
       required: [id, rack, replicas, leaders, bytes, drained, canStop]
@@ -1088,12 +1088,12 @@ components:
         id: {type: integer}
         rack: {type: string}
         replicas: {type: integer}
-        leaders: {type: integer, description: Shards of which it is the preferred leader}
+        leaders: {type: integer, description: Number of shards with this node as preferred leader}
         bytes: {type: integer, format: int64}
         drained: {type: boolean}
         canStop: {type: boolean, description: The drain is complete}
-        waiting: {type: string, description: What the drain is waiting for}
-        blocked: {type: boolean, description: The drain needs the operator}
+        waiting: {type: string, description: The reason why the drain is not complete}
+        blocked: {type: boolean, description: The drain requires operator action}
     ShardPlacement:
       type: object
       required: [name, replicas, leaving, partitions, bytes, moving, pinned, rackViolation]
@@ -1114,7 +1114,7 @@ components:
         from: {type: array, items: {type: integer}}
         to: {type: array, items: {type: integer}}
         reason: {type: string, enum: [create, evacuate, replicate, racks, replicas, leaders]}
-        bytes: {type: integer, format: int64, description: To be copied}
+        bytes: {type: integer, format: int64, description: Bytes to copy}
     Shard:
       type: object
       required: [name, leader, replicas, inSync, partitions]
@@ -1141,13 +1141,13 @@ components:
         log_end: {type: integer, format: int64}
         lag: {type: integer, format: int64}
         active: {type: boolean}
-        rejoining: {type: boolean, description: "the voter has a new data directory; it copies the metadata log and cannot vote yet"}
+        rejoining: {type: boolean, description: "The voter has a new data directory; it is copying the metadata log and cannot vote yet"}
     Config:
       type: object
       required: [name, value, source, isSet, default, readOnly]
       properties:
         name: {type: string}
-        value: {type: [string, "null"], description: Null if it is secret}
+        value: {type: [string, "null"], description: Null for a sensitive value}
         source: {type: string, description: "One of: default; topic; group; node; node, while it runs; all nodes"}
         isSet: {type: boolean}
         default: {type: [string, "null"]}
@@ -1165,21 +1165,21 @@ components:
         clientId: {type: string}
         software: {type: string}
         version: {type: string}
-        since: {type: integer, format: int64, description: ms since 1970}
+        since: {type: integer, format: int64, description: Unix time in milliseconds}
     TopicRow:
       type: object
       required: [name, internal, partitions, records, bytes, rate, retentionMs, compacted, messageType]
       properties:
         name: {type: string}
-        alias: {type: string, description: Its name for the protocol that cannot spell the other}
+        alias: {type: string, description: The topic's name in the other protocol if name is not valid there}
         internal: {type: boolean}
         partitions: {type: integer}
-        records: {type: integer, format: int64, description: Offsets from start to end. A compacted topic has fewer records}
+        records: {type: integer, format: int64, description: End offsets minus start offsets. A compacted topic has fewer records}
         bytes: {type: integer, format: int64}
-        rate: {type: number, description: Messages written a second}
-        retentionMs: {type: integer, format: int64, description: Negative means for ever}
+        rate: {type: number, description: Messages written per second}
+        retentionMs: {type: integer, format: int64, description: Negative means unlimited}
         compacted: {type: boolean}
-        messageType: {type: string, description: Empty without DescribeConfigs on the topic. Then retentionMs and compacted are unknown}
+        messageType: {type: string, description: Empty if the caller lacks DescribeConfigs on the topic. Then retentionMs and compacted are unknown}
     Topic:
       type: object
       required: [name, id, internal, partitions]
@@ -1188,7 +1188,7 @@ components:
         id: {type: string}
         internal: {type: boolean}
         partitions: {type: array, items: {$ref: "#/components/schemas/Partition"}}
-        lacks: {type: string, description: Why some offsets are unknown}
+        lacks: {type: string, description: The error that prevented some offsets from being listed}
     Partition:
       type: object
       required: [partition, leader, leaderEpoch, replicas, inSync, start, end]
@@ -1219,22 +1219,22 @@ components:
         broker: {type: string}
         topic: {type: string}
         partition: {type: integer}
-        queue: {type: integer, description: The same as partition}
-        queueId: {type: integer, description: The number on its broker}
-        offset: {type: integer, format: int64, description: "-1 while it waits"}
+        queue: {type: integer, description: Alias of partition}
+        queueId: {type: integer, description: The broker-local queue id}
+        offset: {type: integer, format: int64, description: "-1 for a pending delayed or half message"}
         offsetMsgId: {type: string}
         uniqueId: {type: string}
         keys: {type: string}
         tag: {type: string}
         born: {type: string, format: date-time}
-        bornHost: {type: string, description: Only of messages that came by RocketMQ's protocols or by HTTP}
+        bornHost: {type: string, description: Only for messages produced over RocketMQ's protocols or HTTP}
         stored: {type: string, format: date-time}
         reconsumeTimes: {type: integer}
         flag: {type: integer}
         properties: {type: object, additionalProperties: {type: string}, description: RocketMQ's properties or Kafka's headers}
-        body: {type: string, description: If it is UTF-8}
-        bodyBase64: {type: string, contentEncoding: base64, description: If it is not}
-        cutFrom: {type: integer, description: "The size of the whole body, if this is only its beginning"}
+        body: {type: string, description: The body if it is valid UTF-8}
+        bodyBase64: {type: string, contentEncoding: base64, description: The body if it is not valid UTF-8}
+        cutFrom: {type: integer, description: The original size of a truncated body}
     MessagePage:
       type: object
       required: [messages, next, previous, more, scanned, scannedBytes, exhausted]
@@ -1242,10 +1242,10 @@ components:
         messages: {type: array, items: {$ref: "#/components/schemas/Message"}}
         next: {type: string, description: Cursor for newer messages. Empty with key and id}
         previous: {type: string, description: Cursor for older messages. Empty if there are none}
-        more: {type: boolean, description: There are more records in the direction that was read}
-        scanned: {type: integer, format: int64, description: Records}
+        more: {type: boolean, description: More records exist in the read direction}
+        scanned: {type: integer, format: int64, description: Number of records scanned}
         scannedBytes: {type: integer, format: int64}
-        exhausted: {type: boolean, description: The scan stopped at its bound}
+        exhausted: {type: boolean, description: The scan stopped at its limit}
     NewMessage:
       type: object
       properties:
@@ -1261,13 +1261,14 @@ components:
       required: [broker, offset, partition, queue, queueId, topic]
       properties:
         broker: {type: string}
-        offset: {type: integer, format: int64, description: Has no meaning for a delayed message}
+        offset: {type: integer, format: int64, description: Undefined for a delayed message}
         partition: {type: integer}
         queue: {type: integer}
         queueId: {type: integer}
         topic: {type: string}
     Story:
       type: object
+      description: The trace of one message
       required: [steps]
       properties:
         message: {$ref: "#/components/schemas/Message"}
@@ -1297,14 +1298,14 @@ components:
       required: [group, type, state, members, topics, lag, lagMs, paused]
       properties:
         group: {type: string}
-        type: {type: string, enum: [classic, consumer, share, rocketmq, pop, offsets], description: "The type consumer is KIP-848, and a group of type offsets has nothing but those"}
+        type: {type: string, enum: [classic, consumer, share, rocketmq, pop, offsets], description: "consumer is the KIP-848 protocol. A group of type offsets has only committed offsets"}
         state: {type: string, description: "Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning or Reconciling"}
         members: {type: integer}
         topics: {type: integer}
         lag: {type: integer, format: int64}
         lagMs: {type: integer, format: int64}
         paused: {type: boolean}
-        clash: {type: boolean, description: Its members subscribe to different messages}
+        clash: {type: boolean, description: The members have inconsistent subscriptions}
     Group:
       type: object
       required: [group, kind, state, members, offsets]
@@ -1337,19 +1338,20 @@ components:
       properties:
         topic: {type: string}
         partition: {type: integer}
-        committed: {type: integer, format: int64, description: "-1 if nothing is"}
+        committed: {type: integer, format: int64, description: "-1 if no offset is committed"}
         end: {type: integer, format: int64}
         lag: {type: integer, format: int64}
         lagMs: {type: integer, format: int64}
         metadata: {type: string}
     Lent:
       type: object
+      description: A group's in-flight messages in one partition
       required: [group, topic, partition, out, waiting, first, since, times]
       properties:
         group: {type: string}
         topic: {type: string}
         partition: {type: integer}
-        out: {type: integer, description: Delivered and not acknowledged}
+        out: {type: integer, description: "In-flight messages: delivered and not acknowledged"}
         waiting: {type: integer}
         first: {type: integer, format: int64}
         since: {type: integer, format: int64}
@@ -1377,10 +1379,10 @@ components:
       required: [group, messages, retries]
       properties:
         group: {type: string}
-        messages: {type: integer, format: int64, description: Dead letters}
-        last: {type: integer, format: int64, description: "When the latest was given up, in ms since 1970"}
-        retries: {type: integer, format: int64, description: Retries that wait for their time or are not consumed yet}
-        topic: {type: string, description: Of the dead letters}
+        messages: {type: integer, format: int64, description: Number of dead letters}
+        last: {type: integer, format: int64, description: When the newest message was dead-lettered. Unix time in milliseconds}
+        retries: {type: integer, format: int64, description: Retry messages that are delayed or not yet consumed}
+        topic: {type: string, description: The dead-letter topic}
         retryTopic: {type: string}
     Delayed:
       type: object
@@ -1388,7 +1390,7 @@ components:
       properties:
         topic: {type: string}
         partition: {type: integer}
-        due: {type: integer, format: int64, description: ms since 1970}
+        due: {type: integer, format: int64, description: Unix time in milliseconds}
         records: {type: integer}
         bytes: {type: integer}
         uniqKey: {type: string}
@@ -1399,11 +1401,11 @@ components:
       type: object
       required: [from, stepMs, counts, partial, silent]
       properties:
-        from: {type: integer, format: int64, description: ms since 1970}
+        from: {type: integer, format: int64, description: Unix time in milliseconds}
         stepMs: {type: integer, format: int64}
         counts: {type: array, items: {type: integer, format: int64}}
         partial: {type: boolean, description: Counting stopped at 200000 batches of a shard}
-        silent: {type: array, items: {type: integer}, description: Nodes that did not answer. Their figures are missing}
+        silent: {type: array, items: {type: integer}, description: Nodes that did not respond. Their statistics are missing}
     HalfMessage:
       type: object
       required: [position, topic, partition, group, prepared, checks, bytes, uniqKey, keys, tag]
@@ -1412,7 +1414,7 @@ components:
         topic: {type: string}
         partition: {type: integer}
         group: {type: string}
-        prepared: {type: integer, format: int64, description: ms since 1970}
+        prepared: {type: integer, format: int64, description: Unix time in milliseconds}
         checks: {type: integer}
         bytes: {type: integer}
         uniqKey: {type: string}
@@ -1428,7 +1430,7 @@ components:
         producerEpoch: {type: integer}
         coordinator: {type: integer}
         timeoutMs: {type: integer}
-        started: {type: integer, format: int64, description: ms since 1970}
+        started: {type: integer, format: int64, description: Unix time in milliseconds}
         partitions: {type: array, items: {$ref: "#/components/schemas/TopicPartition"}}
     TopicPartition:
       type: object

@@ -63,7 +63,7 @@ func (s *schema) resolved() *schema {
 	return s
 }
 
-// shape writes a schema as shapeOf writes a Go type.
+// shape formats a schema in the way that shapeOf formats a Go type.
 func (s *schema) shape() string {
 	if s == nil {
 		return "none"
@@ -159,7 +159,7 @@ func TestOpenAPIMatchesTheCode(t *testing.T) {
 	}
 }
 
-// check finds in an answer what Go's types don't rule out: nulls, and words that no enum has.
+// check reports values that Go's types do not rule out: nulls, and strings outside an enum.
 func (s *schema) check(t *testing.T, at string, value any) {
 	t.Helper()
 	s = s.resolved()
@@ -191,7 +191,7 @@ var patterns = sync.OnceValue(func() *http.ServeMux {
 	return mux
 })
 
-// checkAnswer holds every answer that a test gets against the OpenAPI file.
+// checkResponse validates a response against the OpenAPI file. All tests call it for every response.
 func checkAnswer(t *testing.T, r *http.Request, status int, body []byte) {
 	t.Helper()
 	_, path := patterns().Handler(r)

@@ -31,7 +31,7 @@ type problem struct {
 	Count int    `json:"count,omitempty"`
 }
 
-// worstGroups are named in the overview.
+// worstGroups is the number of most-lagging groups in the overview.
 const worstGroups = 5
 
 func getOverview(c *call, _ none) (overview, error) {
@@ -60,7 +60,7 @@ func getOverview(c *call, _ none) (overview, error) {
 	return o, err
 }
 
-// judge finds the problems. Those that refuse writes are critical, and come first.
+// evaluate sets Problems and Health. Problems that block writes are critical and come first.
 func (o *overview) judge(quorum bool, shards []shard, figures []broker.NodeFigures) {
 	var critical, warnings []problem
 	if !quorum {

@@ -15,7 +15,7 @@ type limited struct {
 
 func (l limited) limit() int { return cmp.Or(l.Limit, defaultLimit) }
 
-// paging are the parameters of a list.
+// paging holds the query parameters of a list.
 type paging struct {
 	limited
 	Search string `query:"search"`
@@ -30,14 +30,14 @@ type page[T any] struct {
 	Silent []int32 `json:"silent"`
 }
 
-// orders are the columns by which a list can be sorted, besides the name.
+// orders maps a list's sortable columns, other than the name, to their comparison functions.
 type orders[T any] map[string]func(a, b T) int
 
 func by[T any, K cmp.Ordered](key func(T) K) func(a, b T) int {
 	return func(a, b T) int { return cmp.Compare(key(a), key(b)) }
 }
 
-// pageOf searches, sorts and cuts rows. Equal ones are in the order of their names, so pages don't overlap.
+// pageOf filters, sorts and pages rows. Ties are broken by name, so that pages do not overlap.
 func pageOf[T any](p paging, rows []T, silent []int32, name func(T) string, others orders[T]) (page[T], error) {
 	others["name"] = by(name)
 	order, ok := others[cmp.Or(p.Sort, "name")]

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// maxProduced bounds the messages of a request.
+// maxProduced limits the number of messages in a request.
 const maxProduced = 1000
 
 const defaultPartitioner = "murmur2"
@@ -30,11 +30,12 @@ type newMessage struct {
 
 type batch []newMessage
 
-// UnmarshalJSON counts while it decodes: millions of empty objects fit into a body, and would take far more memory than it does.
+// UnmarshalJSON enforces maxProduced while decoding: a body can hold millions of empty objects, which would take far
+// more memory than the body itself.
 func (b *batch) UnmarshalJSON(data []byte) error {
 	d := strictDecoder(data)
 	if first, err := d.Token(); err != nil || first != json.Delim('[') {
-		return errors.New("messages is no array")
+		return errors.New("messages must be an array")
 	}
 	for d.More() {
 		var m newMessage
@@ -42,13 +43,13 @@ func (b *batch) UnmarshalJSON(data []byte) error {
 		case err != nil:
 			return err
 		case len(*b) == maxProduced:
-			return fmt.Errorf("a request may have %d messages", maxProduced)
+			return fmt.Errorf("a request may have at most %d messages", maxProduced)
 		case m.Body != "" && len(m.BodyBase64) > 0:
-			return errors.New("a message has body or bodyBase64, not both")
+			return errors.New("a message may have body or bodyBase64, not both")
 		case valueOr(m.Partition, 0) < 0:
-			return errors.New("partition can't be negative")
+			return errors.New("partition must not be negative")
 		case m.DelayMs < 0 || m.DelayMs > math.MaxInt64/int64(time.Millisecond):
-			return errors.New("delayMs is negative, or longer than any delay")
+			return errors.New("delayMs is negative or too large")
 		}
 		*b = append(*b, m)
 	}
@@ -78,7 +79,7 @@ func produce(c *call, r *client.Client, in produceRequest) ([]admin.Sent, error)
 			Delay: time.Duration(m.DelayMs) * time.Millisecond, Partition: valueOr(m.Partition, admin.AllPartitions),
 		})
 		if err != nil {
-			return nil, fmt.Errorf("%w (%s stored before)", err, text.Count(len(all), "message"))
+			return nil, fmt.Errorf("%w (%s already stored)", err, text.Count(len(all), "message"))
 		}
 		all = append(all, sent)
 	}

@@ -21,16 +21,16 @@ import (
 
 const (
 	maxBodyBytes    = 256 << 10
-	maxProduceBytes = 8 << 20 // a message of 4 MiB fits as Base64
+	maxProduceBytes = 8 << 20 // fits a 4 MiB message in base64
 )
 
-// decode fills the parameters of a handler. A field with the tag path or query is that parameter; ",required" demands it. Numbers can't be
-// negative, and the tag max bounds them. The field Body takes the request's JSON. Unknown parameters and fields are errors: a typing mistake
-// must not widen a purge or turn a dry run into a change.
+// decode fills a handler's parameter struct. A field tagged path or query receives that parameter; ",required" makes it
+// mandatory. Numbers must not be negative or exceed the max tag. The field Body receives the JSON body. Unknown
+// parameters and fields are errors, because a typo must not widen a purge or turn a dry run into a change.
 func (c *call) decode(in reflect.Value) error {
 	query, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil {
-		return invalid("the query can't be read: %v", err)
+		return invalid("invalid query string: %v", err)
 	}
 	for _, f := range reflect.VisibleFields(in.Type()) {
 		name, required := strings.CutSuffix(f.Tag.Get("query"), ",required")
@@ -49,11 +49,11 @@ func (c *call) decode(in reflect.Value) error {
 				return invalid("%s is %.100q, must be %v", name, values[0], err)
 			}
 		case required, len(values) == 1 && c.r.Method != http.MethodGet:
-			return invalid("%s needs a value", name)
+			return invalid("%s requires a value", name)
 		}
 	}
 	if len(query) > 0 {
-		return invalid("there is no parameter %.100q", slices.Sorted(maps.Keys(query))[0])
+		return invalid("unknown parameter %.100q", slices.Sorted(maps.Keys(query))[0])
 	}
 	if body := in.FieldByName("Body"); body.IsValid() {
 		return c.decodeBody(body)
@@ -64,7 +64,7 @@ func (c *call) decode(in reflect.Value) error {
 	return nil
 }
 
-// parse sets a field. Its error says what the text should have been.
+// parse sets a field from text. Its error describes the expected value.
 func parse(text string, field reflect.Value, most string) (err error) {
 	if field.Kind() == reflect.Pointer {
 		field.Set(reflect.New(field.Type().Elem()))
@@ -73,7 +73,7 @@ func parse(text string, field reflect.Value, most string) (err error) {
 	switch to := field.Addr().Interface().(type) {
 	case *string:
 		if *to = text; !utf8.ValidString(text) {
-			return errors.New("text in UTF-8")
+			return errors.New("valid UTF-8")
 		}
 	case *bool:
 		if *to, err = strconv.ParseBool(text); err != nil {
@@ -98,9 +98,9 @@ func parse(text string, field reflect.Value, most string) (err error) {
 }
 
 func (c *call) decodeBody(body reflect.Value) error {
-	// No form of another site can send this type.
+	// A cross-site HTML form cannot send this content type.
 	if kind, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type")); kind != "application/json" {
-		return fail(http.StatusUnsupportedMediaType, "unsupported_media_type", "this request takes a body with Content-Type: application/json")
+		return fail(http.StatusUnsupportedMediaType, "unsupported_media_type", "this request requires a body with Content-Type: application/json")
 	}
 	limit := int64(maxBodyBytes)
 	if body.Type() == reflect.TypeFor[produceBody]() && (c.r.ContentLength < 0 || c.r.ContentLength > limit) {
@@ -111,37 +111,37 @@ func (c *call) decodeBody(body reflect.Value) error {
 	}
 	data, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, limit))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return fail(http.StatusRequestEntityTooLarge, "too_large", "the body may have %d bytes", limit)
+		return fail(http.StatusRequestEntityTooLarge, "too_large", "the body exceeds %d bytes", limit)
 	}
 	if err == nil {
 		err = unmarshal(data, body.Addr().Interface())
 	}
 	if err != nil {
-		return invalid("the body can't be read: %.300s", err.Error())
+		return invalid("invalid request body: %.300s", err.Error())
 	}
 	for _, f := range reflect.VisibleFields(body.Type()) {
 		if name := f.Tag.Get("json"); name != "" && !strings.Contains(name, ",omit") && body.FieldByIndex(f.Index).IsZero() {
-			return invalid("%s needs a value", name)
+			return invalid("%s requires a value", name)
 		}
 	}
 	return nil
 }
 
 func unmarshal(data []byte, into any) error {
-	if !utf8.Valid(data) { // the decoder would change such text silently
-		return errors.New("it is not UTF-8")
+	if !utf8.Valid(data) { // the decoder would silently replace invalid bytes
+		return errors.New("not valid UTF-8")
 	}
 	data = bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\ufeff")))
 	if !bytes.HasPrefix(data, []byte("{")) {
-		return errors.New("it is no JSON object")
+		return errors.New("not a JSON object")
 	}
 	d := strictDecoder(data)
 	err := d.Decode(into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%s can't be this %s", wrong.Field, wrong.Value)
+		return fmt.Errorf("%s does not accept this %s", wrong.Field, wrong.Value)
 	}
 	if err == nil && d.InputOffset() < int64(len(data)) {
-		return errors.New("something follows the JSON object")
+		return errors.New("unexpected data after the JSON object")
 	}
 	return err
 }
@@ -152,7 +152,7 @@ func strictDecoder(data []byte) *json.Decoder {
 	return d
 }
 
-// valueOr is an optional parameter or its default.
+// valueOr returns an optional parameter or its default.
 func valueOr[T any](given *T, otherwise T) T {
 	if given == nil {
 		return otherwise

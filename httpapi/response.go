@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/broker"
 )
 
-// apiError is the body of every answer that is no success.
+// apiError is the body of every error response.
 type apiError struct {
 	status  int
 	Code    string `json:"code"`
@@ -61,15 +61,15 @@ func errorOf(err error) *apiError {
 	return &apiError{http.StatusUnprocessableEntity, "refused", message}
 }
 
-// file is a result that is no JSON. Browsers save it and never show it.
+// file is a non-JSON result. Browsers download it and never render it.
 type file struct {
 	contentType, name string
 	content           []byte
 }
 
-// respond writes a result or an error. The headers keep a browser from taking stored data for a page or a script.
+// respond writes a result or an error. The headers prevent a browser from treating stored data as a page or a script.
 func respond(w http.ResponseWriter, out any, err error) (status int) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // else the server's own holds
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // on error, the server's deadline applies
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -86,11 +86,11 @@ func respond(w http.ResponseWriter, out any, err error) (status int) {
 	case file:
 		h.Set("Content-Type", out.contentType)
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": out.name}))
-		_, _ = w.Write(out.content) // a client that is gone needs no answer
+		_, _ = w.Write(out.content) // a write error means the client is gone
 	default:
 		h.Set("Content-Type", "application/json")
 		w.WriteHeader(status)
-		_ = json.NewEncoder(w).Encode(out) // likewise
+		_ = json.NewEncoder(w).Encode(out) // a write error means the client is gone
 	}
 	return status
 }

@@ -11,13 +11,13 @@ var openAPI []byte
 
 type route struct {
 	method, path string
-	public       bool // needs no login
-	frequent     bool // applications call it all the time, so it leaves the kept figures of lists alone
+	public       bool // needs no authentication
+	frequent     bool // a data path route, which does not invalidate cached list statistics
 	in, out      reflect.Type
 	serve        func(*call) (any, error)
 }
 
-// none is no parameters, or no result.
+// none is the type of empty parameters or an empty result.
 type none struct{}
 
 func routes() []route {
@@ -90,7 +90,7 @@ func routes() []route {
 	}
 }
 
-// on makes a route. See decode for what In may be.
+// on creates a route. See decode for the requirements on In.
 func on[In, Out any](pattern string, handle func(*call, In) (Out, error)) route {
 	method, path, _ := strings.Cut(pattern, " ")
 	return route{method: method, path: path, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](), serve: func(c *call) (any, error) {

@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// withOrders is a node with three messages in one topic.
+// withOrders starts a node with three messages in one topic.
 func withOrders(t *testing.T) caller {
 	c := start(t, plainListeners)
 	c.want(200, `POST /topics {"name":"orders"}`)
@@ -119,13 +119,13 @@ func TestTransactions(t *testing.T) {
 	c.want(200, "GET /transactions", "tellers", "payments")
 	c.want(200, "GET /overview", `"halfMessages":1`)
 	c.want(204, `POST /transactions/resolve {"decision":"commit","position":"`+get[transactions](c, "/transactions").HalfMessages[0].Position+`"}`)
-	c.want(200, "GET /topics/orders/messages", "three", "!half", `"next":"0-3"`) // the open transaction holds it back
+	c.want(200, "GET /topics/orders/messages", "three", "!half", `"next":"0-3"`) // blocked by the open transaction
 	c.want(204, `POST /transactions/abort {"transactionalId":"payments"}`)
 	c.await(200, "GET /topics/orders/messages?after=0-3", "half", "!aborted")
 	c.await(200, "GET /transactions", `{"halfMessages":[],"kafka":[]}`)
 }
 
-// A node without a listener for one of the protocols has the whole API.
+// The whole API works on a node that has a listener for only one protocol.
 func TestOneProtocolIsEnough(t *testing.T) {
 	for _, listener := range []string{"PLAINTEXT", "ROCKETMQ"} {
 		c := start(t, "listeners=HTTP://127.0.0.1:0,"+listener+"://127.0.0.1:0")

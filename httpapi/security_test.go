@@ -52,7 +52,7 @@ func eachRoute(do func(r route, request string)) {
 	}
 }
 
-// secured is a node that asks for logins and permissions. Alice has none.
+// secured starts a node with authentication and authorization. Alice has no ACLs.
 func secured(t *testing.T) (anonymous, root, alice caller) {
 	c := start(t, plainListeners, withPermissions, "super.users=User:admin;User:ANONYMOUS")
 	c.want(200, `POST /users {"user":"admin","password":"secret"}`, "!secret")
@@ -162,7 +162,7 @@ func writeFile(t *testing.T, content string) string {
 	return name
 }
 
-// Where clients need a certificate, the API takes neither anonymous callers nor passwords.
+// When client certificates are required, the API accepts neither anonymous callers nor passwords.
 func TestCertificates(t *testing.T) {
 	ca, err := authority.New("test")
 	must.OK(t, err)

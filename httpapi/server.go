@@ -2,9 +2,10 @@
 //
 //	options.Web = func(node *broker.API) http.Handler { return httpapi.New(node) }
 //
-// routes.go has the table of routes. openapi.yaml describes them, and a test holds the two against each other. A handler is a function from a
-// struct of parameters to a result. Most call a verb of package admin, on connections that the node has opened in the caller's name; lists and
-// the overview come from the node's surveys. No permission is decided here.
+// routes.go has the route table. openapi.yaml describes the routes, and a test checks that the two match. A handler is
+// a function from a parameter struct to a result. Most call an operation of package admin, on connections that the node
+// opens as the caller's principal. Lists and the overview come from the node's cluster statistics. This package makes
+// no authorization decisions.
 package httpapi
 
 import (
@@ -28,9 +29,9 @@ const prefix = "/api/v1"
 const (
 	requestTimeout = 30 * time.Second
 	writeTimeout   = 10 * time.Second
-	// maxRequests are served at a time. The listener's other connections are left for probes and metrics.
+	// maxRequests limits concurrent requests, leaving the listener's other connections for probes and metrics.
 	maxRequests = 128
-	// maxHeavy of them may hold many messages in memory. Further ones wait.
+	// maxHeavy limits the concurrent requests that hold many messages in memory. Further ones wait.
 	maxHeavy = 4
 )
 
@@ -44,7 +45,7 @@ type server struct {
 	requests *metrics.CounterFamily
 }
 
-// New returns the handler of everything below /api/.
+// New returns the handler for all paths under /api/.
 func New(node *broker.API) http.Handler {
 	s := &server{node: node, sessions: newSessions(), active: make(chan struct{}, maxRequests), heavy: make(chan struct{}, maxHeavy)}
 	s.requests = node.Metrics().Counters("duolog_http_api_requests_total", "Requests to the HTTP API, by route and status.", "route", "status")
@@ -57,11 +58,11 @@ func New(node *broker.API) http.Handler {
 		mux.HandleFunc(prefix+path, func(w http.ResponseWriter, _ *http.Request) {
 			list := strings.Join(allowed, ", ")
 			w.Header().Set("Allow", list)
-			respond(w, nil, fail(http.StatusMethodNotAllowed, "method_not_allowed", "this path takes %s", list))
+			respond(w, nil, fail(http.StatusMethodNotAllowed, "method_not_allowed", "allowed methods: %s", list))
 		})
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, nil, fail(http.StatusNotFound, "not_found", "there is no such path; %s/openapi.yaml lists them", prefix))
+		respond(w, nil, fail(http.StatusNotFound, "not_found", "unknown path; see %s/openapi.yaml", prefix))
 	})
 	return mux
 }
@@ -70,11 +71,11 @@ func (s *server) handler(route route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout + writeTimeout)) // else the server's own holds
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout + writeTimeout)) // on error, the server's deadline applies
 		c := &call{server: s, ctx: ctx, w: w, r: r}
 		defer c.release()
 		out, err := c.serve(route)
-		// Browsers would show their own login box, and send the password again by themselves.
+		// Browsers get no challenge: they would show their own login dialog and resend the password automatically.
 		if err != nil && errorOf(err).status == http.StatusUnauthorized && !strings.HasPrefix(r.UserAgent(), "Mozilla/") {
 			w.Header().Set("WWW-Authenticate", `Basic realm="duolog", charset="UTF-8"`)
 		}
@@ -94,22 +95,22 @@ type call struct {
 
 func (c *call) serve(route route) (out any, err error) {
 	if c.origins.Check(c.r) != nil {
-		return nil, fail(http.StatusForbidden, "cross_site", "a page of another site may change nothing here")
+		return nil, fail(http.StatusForbidden, "cross_site", "cross-origin requests may not make changes")
 	}
 	if c.caller, err = c.node.Admit(c.r); err != nil {
 		return nil, err
 	}
 	if c.resumeSession(); c.mustLogIn() && !route.public {
-		return nil, fail(http.StatusUnauthorized, "login_required", "log in with a user's name and password, a token or a certificate")
+		return nil, fail(http.StatusUnauthorized, "login_required", "authentication required: use a user name and password, a token or a certificate")
 	}
-	if route.public { // who has not logged in takes no place of those who have
+	if route.public { // unauthenticated requests do not count toward maxRequests
 		return route.serve(c)
 	}
 	select {
 	case c.active <- struct{}{}:
 		defer func() { <-c.active }()
 	default:
-		return nil, fmt.Errorf("%w: the node serves %d requests at a time", admin.ErrUnavailable, maxRequests)
+		return nil, fmt.Errorf("%w: the limit of %d concurrent requests is reached", admin.ErrUnavailable, maxRequests)
 	}
 	if out, err = route.serve(c); err == nil && route.method != http.MethodGet && !route.frequent {
 		c.node.Changed()
@@ -117,7 +118,7 @@ func (c *call) serve(route route) (out any, err error) {
 	return out, err
 }
 
-// reserve waits until the request may hold many messages. It may until it is answered, or calls release.
+// reserve waits for one of the maxHeavy slots. The request holds it until it completes or calls release.
 func (c *call) reserve() error {
 	select {
 	case c.heavy <- struct{}{}:
@@ -147,7 +148,7 @@ func (c *call) dialRocketMQ(ctx context.Context) (*client.Client, error) {
 	return client.DialKafka(ctx, c.connect, c.node.Address())
 }
 
-// byKafka gives a handler a client of Kafka's protocol. Each request has its own, so nothing is shared between callers.
+// withKafka passes a Kafka admin client to a handler. Each request gets its own, so callers share nothing.
 func byKafka[In, Out any](handle func(*call, *admin.Client, In) (Out, error)) func(*call, In) (Out, error) {
 	return func(c *call, in In) (out Out, err error) {
 		k, err := c.dialKafka()
@@ -159,14 +160,14 @@ func byKafka[In, Out any](handle func(*call, *admin.Client, In) (Out, error)) fu
 	}
 }
 
-// byRocketMQ is the same for RocketMQ's protocol.
+// withRocketMQ is like withKafka for a RocketMQ client.
 func byRocketMQ[In, Out any](handle func(*call, *client.Client, In) (Out, error)) func(*call, In) (Out, error) {
 	return func(c *call, in In) (out Out, err error) {
 		r, err := c.dialRocketMQ(c.ctx)
 		if err != nil {
 			return out, err
 		}
-		defer func() { _ = r.Close() }() // every answer has arrived
+		defer func() { _ = r.Close() }() // all responses have been read
 		return handle(c, r, in)
 	}
 }

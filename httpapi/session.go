@@ -14,10 +14,10 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// maxSessions are kept. The one that was unused for longest makes way.
+// maxSessions limits the number of sessions. The least recently used one is evicted.
 const maxSessions = 10_000
 
-// sessions are the logins of browsers to this node, by their cookies. They end with the process.
+// sessions holds this node's browser sessions by cookie value. They are not persisted.
 type sessions struct {
 	mu     sync.Mutex // guards the cache and its values
 	logins *lru.Cache[string, *broker.Login]
@@ -33,7 +33,7 @@ func (s *sessions) add(l broker.Login) (secret string) {
 	return secret
 }
 
-// withLogin calls do if the request has the cookie of a session.
+// withLogin calls do if the request has a session cookie.
 func (c *call) withLogin(do func(*broker.Login)) {
 	cookie, err := c.r.Cookie(c.cookie("").Name)
 	if err != nil {
@@ -46,7 +46,8 @@ func (c *call) withLogin(do func(*broker.Login)) {
 	}
 }
 
-// cookie has the port in its name, because browsers share cookies between the nodes of one host.
+// cookie returns the session cookie. Its name includes the port, because browsers share cookies between the nodes on
+// one host.
 func (c *call) cookie(secret string) *http.Cookie {
 	return &http.Cookie{
 		Name: "duolog" + (&url.URL{Host: c.r.Host}).Port(), Value: secret, Path: prefix,

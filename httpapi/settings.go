@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// changes are those of the configs of a node, a topic or a group.
+// changes holds config changes for a node, a topic or a group.
 type changes struct {
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
@@ -29,7 +29,7 @@ func getSettings(c *call, k *admin.Client, in settingsQuery) ([]admin.Config, er
 	all, err := k.AtNode(id).NodeConfigs(c.ctx)
 	return slices.DeleteFunc(all, func(s admin.Config) bool {
 		_, alias, _ := broker.FindSetting(s.Name)
-		return alias != nil // it is there under its own name, too
+		return alias != nil // also listed under its canonical name
 	}), err
 }
 
@@ -41,7 +41,7 @@ type settingsChange struct {
 
 func changeSettings(c *call, k *admin.Client, in settingsChange) (none, error) {
 	if in.AllNodes && in.Node != nil {
-		return none{}, invalid("give node or allNodes, not both")
+		return none{}, invalid("specify node or allNodes, not both")
 	}
 	id := valueOr(in.Node, c.node.NodeID())
 	if err := c.checkServes(id); err != nil {
@@ -50,10 +50,10 @@ func changeSettings(c *call, k *admin.Client, in settingsChange) (none, error) {
 	return none{}, k.AtNode(id).AlterNode(c.ctx, in.AllNodes, in.Body.list()...)
 }
 
-// checkServes refuses a node that can't be asked for its settings.
+// checkServes rejects a node that cannot serve config requests.
 func (c *call) checkServes(id int32) error {
 	if n, ok := c.node.Image().Node(image.NodeID(id)); ok && (n.Fenced || n.Role == image.ControllerRole) {
-		return fmt.Errorf("%w: node %d is down, or only a controller", admin.ErrUnavailable, id)
+		return fmt.Errorf("%w: node %d is down or is a controller-only node", admin.ErrUnavailable, id)
 	}
 	return c.checkNode(id)
 }

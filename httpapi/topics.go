@@ -58,7 +58,7 @@ type ofTopic struct {
 	Topic string `path:"topic"`
 }
 
-// kafkaName is a topic's name as Kafka's protocol spells it. Callers may use that of either protocol.
+// kafkaName returns a topic's Kafka name. Callers may use the name of either protocol.
 func (c *call) kafkaName(topic string) string {
 	if t, ok := c.node.Image().Resolve(topic); ok {
 		if name, ok := t.KafkaName(); ok {
@@ -68,7 +68,7 @@ func (c *call) kafkaName(topic string) string {
 	return topic
 }
 
-// rocketName is the same for RocketMQ's protocol.
+// rocketName returns a topic's RocketMQ name.
 func (c *call) rocketName(topic string) string {
 	if t, ok := c.node.Image().Resolve(topic); ok {
 		if name, ok := t.RocketMQName(); ok {
@@ -78,7 +78,7 @@ func (c *call) rocketName(topic string) string {
 	return topic
 }
 
-// described makes a verb's topic the result of a request.
+// described replaces a topic's nil slices with empty ones for the JSON response.
 func described(t admin.Topic, err error) (admin.Topic, error) {
 	t.Partitions = array(t.Partitions)
 	for i := range t.Partitions {
@@ -99,7 +99,7 @@ func createTopic(c *call, k *admin.Client, in struct{ Body newTopic }) (admin.To
 		return admin.Topic{}, err
 	}
 	t, err := k.Describe(c.ctx, in.Body.Name)
-	if err != nil { // it was created all the same
+	if err != nil { // the topic was created regardless
 		t = admin.Topic{Name: in.Body.Name, Lacks: err.Error()}
 	}
 	return described(t, nil)
