@@ -1,15 +1,15 @@
-// Package archtest holds the shape of the source tree by tests: which room may import which, who owns which dependency,
-// where files are touched, and a few habits that no other tool looks at.
+// Package archtest enforces the structure of the source tree in tests: which component may import which, which packages
+// may use a dependency, where files may be accessed, and a few conventions that no linter checks.
 //
-// Load parses the sources of all modules of the tree in process, so that go test sees which files a result depends on and never
-// repeats a stale one. Check returns what breaks the laws. The tables are in rooms.go and owners.go: a change of the architecture
-// is a change there, seen in review.
+// Load parses the sources of all modules in the tree in process, so that go test tracks the files and never reuses a
+// stale cached result. Check returns the violations. The rules are tables in components.go and owners.go, so an
+// architecture change is visible in review.
 //
 //	module, err := archtest.Load(os.DirFS(root))
 //	for _, finding := range module.Check() { ... }
 //
-// It does not resolve types: a call is told by the name of the imported package, so a variable that shadows a package
-// can deceive it. Nor does it look into testdata, vendor, node_modules or hidden directories.
+// Types are not resolved: a call is identified by the name of the imported package, so a variable that shadows a
+// package can mislead a check. testdata, vendor, node_modules and hidden directories are skipped.
 package archtest
 
 import (
@@ -28,12 +28,12 @@ import (
 	"strings"
 )
 
-// Module is the parsed sources of a Go module and of those that lie in it.
+// Module holds the parsed sources of a Go module and its nested modules.
 type Module struct {
-	Path    string // as go.mod names it
+	Path    string // module path from go.mod
 	Files   []*File
-	inner   []string // directories of the modules in it
-	modFile string   // the text of its go.mod
+	inner   []string // directories of the nested modules
+	modFile string   // contents of go.mod
 	fset    *token.FileSet
 }
 
@@ -49,11 +49,11 @@ type File struct {
 // Import is one imported package.
 type Import struct {
 	Path string
-	Name string // how the file calls it; for an unnamed import the last part of the path that is not a version
+	Name string // local name; by default the last path element that is not a version
 	pos  token.Pos
 }
 
-// Finding is one breach of a law.
+// Finding is one rule violation.
 type Finding struct {
 	File string
 	Line int
@@ -70,7 +70,7 @@ func Load(root fs.FS) (*Module, error) {
 	}
 	m := &Module{Path: modulePath(goMod), modFile: string(goMod), fset: token.NewFileSet()}
 	if m.Path == "" {
-		return nil, errors.New("go.mod names no module")
+		return nil, errors.New("go.mod has no module directive")
 	}
 	err = fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -97,7 +97,7 @@ func Load(root fs.FS) (*Module, error) {
 	return m, err
 }
 
-// ignored says whether the go tool does not look into a directory either.
+// ignored reports whether a directory is skipped, as it is by the go tool.
 func ignored(dir string) bool {
 	base := path.Base(dir)
 	return base == "testdata" || base == "vendor" || base == "node_modules" || dir != "." && (base[0] == '.' || base[0] == '_')
@@ -134,7 +134,7 @@ func (m *Module) add(name string, source []byte) error {
 	return nil
 }
 
-// packageName guesses the name of a package from its path, as most of them are named.
+// packageName guesses a package's name from its import path.
 func packageName(imported string) string {
 	base := path.Base(imported)
 	if len(base) > 1 && base[0] == 'v' && strings.Trim(base[1:], "0123456789") == "" {
@@ -143,7 +143,7 @@ func packageName(imported string) string {
 	return base
 }
 
-// Check returns all breaches, sorted by place.
+// Check returns all violations, sorted by position.
 func (m *Module) Check() []Finding {
 	found := checkModFile(m)
 	for _, law := range []func(*Module, func(*File, token.Pos, string, ...any)){
@@ -159,7 +159,7 @@ func (m *Module) Check() []Finding {
 	return found
 }
 
-// within says whether a path is prefix itself or lies below it.
+// within reports whether a path equals prefix or is below it.
 func within(name, prefix string) bool {
 	return name == prefix || strings.HasPrefix(name, prefix+"/")
 }
@@ -168,7 +168,7 @@ func withinAny(name string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return within(name, prefix) })
 }
 
-// called returns the name by which a file calls a package, or "" when it does not import it or only for its effects.
+// localName returns the name under which a file imports a package, or "" if it has no import or a blank one.
 func (f *File) called(imported string) string {
 	for _, i := range f.Imports {
 		if i.Path == imported && i.Name != "_" {

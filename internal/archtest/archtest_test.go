@@ -23,7 +23,7 @@ func TestModule(t *testing.T) {
 	}
 }
 
-// moduleRoot goes up from the package's directory, in which the test runs.
+// moduleRoot searches upward from the package directory, in which the test runs.
 func moduleRoot(t *testing.T) string {
 	dir, err := os.Getwd()
 	must.OK(t, err)
@@ -38,7 +38,7 @@ func moduleRoot(t *testing.T) string {
 	}
 }
 
-// check loads one file, given its name and what follows its package clause, and returns the findings.
+// check loads the given files, by name and source, and returns the findings.
 func check(t *testing.T, files map[string]string) string {
 	t.Helper()
 	root := fstest.MapFS{"go.mod": {Data: []byte("// a comment\nmodule example.com/duolog\n\ngo 1.26\n")}}
@@ -54,7 +54,7 @@ func check(t *testing.T, files map[string]string) string {
 	return strings.Join(lines, "\n")
 }
 
-// importing is the source of a package that imports one path.
+// importing returns the source of a package that imports one path.
 func importing(path string) string {
 	return fmt.Sprintf("// Package x is planted.\npackage x\n\nimport _ %q\n", path)
 }
@@ -62,7 +62,7 @@ func importing(path string) string {
 func TestImports(t *testing.T) {
 	const own = "example.com/duolog/"
 	for _, c := range []struct{ file, imports, want string }{
-		// Arrows down are free, and so are a room's own parts and the standard library.
+		// Imports of lower layers, of the own component and of the standard library are allowed.
 		{"broker/a.go", own + "kafkacompat/fetchsession", ""},
 		{"cmd/duolog/a.go", own + "broker", ""},
 		{"kafkacompat/a.go", own + "rocketcore/message", ""},
@@ -73,7 +73,7 @@ func TestImports(t *testing.T) {
 		{"internal/authz/a.go", own + "internal/metrics", ""},
 		{"test/system/a.go", own + "broker", ""},
 		{"raftlog/a.go", "os", ""},
-		// Arrows up and sideways are not.
+		// Imports of higher or sibling layers are not.
 		{"kafkacompat/a.go", own + "rocketcompat", "kafkacompat may not import rocketcompat"},
 		{"rocketcompat/filter/a.go", own + "kafkacompat/fetchsession", "rocketcompat may not import kafkacompat/fetchsession"},
 		{"kafkacompat/a.go", own + "raftlog", "kafkacompat may not import raftlog"},
@@ -89,7 +89,7 @@ func TestImports(t *testing.T) {
 		{"broker/a.go", own + "cmd/duolog", "broker may not import cmd/duolog"},
 		{"broker/a.go", own + "test/system", "broker may not import test/system"},
 		{"cmd/duolog/a.go", own + "kafkacompat", "cmd/duolog may not import kafkacompat"},
-		// A name that only begins like a room is none.
+		// A name that merely starts with a component's name is not in that component.
 		{"brokers/a.go", "fmt", "brokers lies in no room of the import law"},
 		{"a.go", own + "broker", ""},
 		{"a.go", own + "rocketcore", ". may not import rocketcore"},

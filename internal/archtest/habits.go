@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// bubbles is the package whose Test gives a test virtual time.
+// bubbles is the package whose Test function runs a test in virtual time.
 const bubbles = "internal/bubble"
 
-// checkSleeps finds tests that wait for real time. Inside a call of bubble.Test time is virtual, and a sleep is the
-// way to let it pass; a helper that sleeps gets time.Sleep handed in from there.
+// checkSleeps finds tests that sleep in real time. Inside bubble.Test, time is virtual and sleeping advances it; a
+// helper that sleeps must be passed time.Sleep from there.
 func checkSleeps(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
 		if !file.Test {
@@ -24,34 +24,34 @@ func checkSleeps(m *Module, report func(*File, token.Pos, string, ...any)) {
 				return false
 			}
 			if selects(n, clock) == "Sleep" {
-				report(file, n.Pos(), "time.Sleep in a test: wait for what happens, or use "+bubbles)
+				report(file, n.Pos(), "time.Sleep in a test: wait for an event, or use "+bubbles)
 			}
 			return true
 		})
 	}
 }
 
-// checkBubbles finds tests with virtual time that the race detector may not survive.
+// checkBubbles finds direct uses of synctest.Test, which can crash the race detector.
 func checkBubbles(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
 		virtual := file.called("testing/synctest")
 		ast.Inspect(file.syntax, func(n ast.Node) bool {
 			if selects(n, virtual) == "Test" && file.Dir != bubbles {
-				report(file, n.Pos(), "synctest.Test: use %s, which keeps the race detector alive", bubbles)
+				report(file, n.Pos(), "synctest.Test: use %s, which avoids a race detector crash", bubbles)
 			}
 			return true
 		})
 	}
 }
 
-// checkSkips finds tests that can be left out without anybody seeing it.
+// checkSkips finds tests that can be skipped unnoticed.
 func checkSkips(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
 		receivers := testingParameters(file)
 		ast.Inspect(file.syntax, func(n ast.Node) bool {
 			for _, name := range receivers {
 				if skip := selects(n, name); skip == "Skip" || skip == "Skipf" || skip == "SkipNow" {
-					report(file, n.Pos(), "%s.%s: a test runs or is deleted", name, skip)
+					report(file, n.Pos(), "%s.%s: tests must not be skipped", name, skip)
 				}
 			}
 			return true
@@ -83,10 +83,10 @@ func testingParameters(file *File) []string {
 	return slices.Compact(names)
 }
 
-// nameless are names that say nothing about what a file or package holds.
+// genericNames are names that do not describe the contents of a file or package.
 var nameless = []string{"util", "utils", "common", "helper", "helpers", "misc"}
 
-// checkNames looks at the words of file and directory names.
+// checkNames rejects generic words in file and directory names.
 func checkNames(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
 		if file.Test {
@@ -96,14 +96,14 @@ func checkNames(m *Module, report func(*File, token.Pos, string, ...any)) {
 		for _, part := range strings.Split(name, "/") {
 			for _, word := range strings.Split(part, "_") {
 				if slices.Contains(nameless, word) {
-					report(file, file.syntax.Package, "%q names nothing: what both sides need belongs to the noun that owns it", part)
+					report(file, file.syntax.Package, "%q is a generic name: move shared code to the package that owns the concept", part)
 				}
 			}
 		}
 	}
 }
 
-// checkComments wants one comment on every package. In a directory of tests alone any file may carry it.
+// checkComments requires a package comment in every package. In a test-only directory, any file may carry it.
 func checkComments(m *Module, report func(*File, token.Pos, string, ...any)) {
 	type state struct {
 		first     *File
@@ -117,7 +117,7 @@ func checkComments(m *Module, report func(*File, token.Pos, string, ...any)) {
 			p = &state{first: file}
 			packages[file.Dir] = p
 		}
-		if !file.Test && !p.hasSource { // from here on comments in tests don't count
+		if !file.Test && !p.hasSource { // comments in test files no longer count
 			p.first, p.hasSource, p.commented = file, true, false
 		}
 		if file.Test != p.hasSource && strings.TrimSpace(file.syntax.Doc.Text()) != "" {

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// checkModFile holds go.mod to what programs that import the module can bear. Go gives them at least the versions that it names, so it
-// names nothing that only the modules in it use: the clients of others, and tools. And with a replace or an exclude `go install` of a version
-// refuses the module.
+// checkModFile keeps go.mod harmless for programs that import the module. Its requirements become their minimum
+// versions, so it must not list dependencies that only the nested modules use, such as third-party clients and tools. A
+// replace or exclude directive would break `go install` of a version.
 func checkModFile(m *Module) (found []Finding) {
 	block := ""
 	for i, line := range strings.Split(m.modFile, "\n") {
@@ -28,7 +28,7 @@ func checkModFile(m *Module) (found []Finding) {
 		report := func(text string) { found = append(found, Finding{"go.mod", i + 1, text}) }
 		switch words[0] {
 		case "replace", "exclude":
-			report(words[0] + ": go install refuses a module with one")
+			report(words[0] + ": go install rejects a module with this directive")
 		case "require", "tool":
 			for _, o := range owners {
 				if within(words[1], o.prefix) && !o.tests && !slices.ContainsFunc(o.homes, m.has) {
@@ -40,7 +40,7 @@ func checkModFile(m *Module) (found []Finding) {
 	return found
 }
 
-// has says whether a directory belongs to the module itself, and not to one that lies in it.
+// has reports whether a directory belongs to the module itself and not to a nested module.
 func (m *Module) has(dir string) bool {
 	return !slices.ContainsFunc(m.inner, func(inner string) bool { return within(dir, inner) || within(inner, dir) })
 }

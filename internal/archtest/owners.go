@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// owner says who may import the packages below Prefix, besides what lies below Except.
+// owner lists the directories that may import the packages below prefix, except those below except.
 type owner struct {
 	prefix string
 	except string
 	homes  []string
-	tests  bool // also _test.go files anywhere and the room test
+	tests  bool // also _test.go files and everything under test/
 }
 
-// owners is the table of dependencies with one home. What is not listed is free.
+// owners is the table of restricted dependencies. Unlisted dependencies may be imported anywhere.
 var owners = []owner{
 	{prefix: "github.com/spf13", homes: []string{"cmd/duolog"}},
 	{prefix: "go.etcd.io/raft", homes: []string{"raftlog"}},
@@ -58,7 +58,7 @@ func (o owner) places() string {
 	return strings.Join(places, ", ") + " only"
 }
 
-// fileCalls are the functions that touch the file system behind the back of internal/vfs.
+// fileCalls lists the functions that access the file system without going through internal/vfs.
 var fileCalls = map[string]string{
 	"os": "Chdir Chmod Chown Chtimes CopyFS Create CreateTemp DirFS Lchown Link Lstat Mkdir MkdirAll MkdirTemp NewFile Open " +
 		"OpenFile OpenInRoot OpenRoot ReadDir ReadFile Readlink Remove RemoveAll Rename Stat Symlink Truncate WriteFile",
@@ -69,7 +69,7 @@ var fileCalls = map[string]string{
 		"Truncate Unlink",
 }
 
-// checkFileCalls leaves out the binary, which reads configuration, and tests, which look at files from outside.
+// checkFileCalls finds file access outside internal/vfs. The binary, which reads configuration, and tests are exempt.
 func checkFileCalls(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
 		if file.Test || withinAny(file.Dir, []string{"internal/vfs", "cmd", "release", "test"}) {
@@ -81,7 +81,7 @@ func checkFileCalls(m *Module, report func(*File, token.Pos, string, ...any)) {
 				continue
 			}
 			if i.Name == "." {
-				report(file, i.pos, "%s is imported without a name, so its file calls can't be told", i.Path)
+				report(file, i.pos, "%s is dot-imported, so its file calls cannot be checked", i.Path)
 			}
 			ast.Inspect(file.syntax, func(n ast.Node) bool {
 				name := selects(n, i.Name)

@@ -5,11 +5,12 @@ import (
 	"strings"
 )
 
-// everything is what stands below broker.
+// belowBroker lists the components that broker may import.
 var everything = []string{"kafkacompat", "rocketcompat", "console", "protocol", "rocketcore", "kraft", "raftlog", "internal"}
 
-// rooms is the import law: a package below the key may import packages below the values, and its own room. Arrows point
-// down; what must go up is an interface of the lower package that broker or a front fills in.
+// allowedImports defines the layering: a package in the key's component may import its own component and the listed
+// ones. Imports point downward. An upward call goes through an interface of the lower package that broker or a front
+// implements.
 var rooms = map[string][]string{
 	"httpapi":      {"admin", "broker", "protocol", "kraft", "internal"},
 	"admin":        {"protocol", "rocketcore", "kraft", "internal"},
@@ -23,13 +24,13 @@ var rooms = map[string][]string{
 	"raftlog":      {"internal"},
 	"protocol":     {"internal"},
 	"internal":     {},
-	"release":      {},                     // what people install
-	"examples":     {},                     // what users write
-	".":            {"broker", "internal"}, // the module's root: a broker inside other programs
+	"release":      {},                     // release packaging
+	"examples":     {},                     // user code
+	".":            {"broker", "internal"}, // the root package, an embedded broker
 	"test":         append([]string{"cmd/duolog", "httpapi", "admin", "broker"}, everything...),
 }
 
-// room returns the room of a directory of the module.
+// componentOf returns the component that a directory belongs to.
 func room(dir string) (string, bool) {
 	if dir == "." {
 		return dir, true
@@ -42,12 +43,12 @@ func room(dir string) (string, bool) {
 	return "", false
 }
 
-// checkRooms holds the import law, in tests too: a test that needs the upper floor belongs to test.
+// checkImports enforces the layering, also in tests: a test that needs a higher layer belongs under test/.
 func checkRooms(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
 		home, known := room(file.Dir)
 		if !known {
-			report(file, file.syntax.Package, "%s lies in no room of the import law", file.Dir)
+			report(file, file.syntax.Package, "%s belongs to no component", file.Dir)
 			continue
 		}
 		for _, i := range file.Imports {

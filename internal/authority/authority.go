@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// Authority signs certificates.
+// Authority is a certificate authority.
 type Authority struct {
-	PEM  string // its own certificate
+	PEM  string // the CA certificate
 	root *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// New returns an authority of that name.
+// New returns a CA with the given common name.
 func New(name string) (*Authority, error) {
 	a := &Authority{root: &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-365 * 24 * time.Hour), NotAfter: time.Now().Add(365 * 24 * time.Hour),
@@ -34,7 +34,7 @@ func New(name string) (*Authority, error) {
 	return a, err
 }
 
-// Issue returns a certificate for a host, a name or an address, that nodes and clients can show until it ends, and its key, both as PEM.
+// Issue returns a PEM certificate and key for a host name or IP address, valid for servers and clients until notAfter.
 func (a *Authority) Issue(name, host string, ends time.Time) (certificate, key string, err error) {
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package bubble runs tests on virtual time, and lets those that can't wait for what has no signal.
+// Package bubble runs tests in virtual time, and provides polling for tests that cannot use it.
 package bubble
 
 import (
@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// Test is synctest.Test on one processor. All timers of a bubble run in one context of the race detector, each on the thread of
-// whoever finds it due; when two processors do that at one moment, the detector ends the process: "CHECK failed: tsan_rtl.cpp"
-// (go1.26). One processor costs the tests no race: the detector judges by what orders two accesses, not by when they happen.
+// Test is synctest.Test with GOMAXPROCS=1. All timers of a bubble share one race detector context, and each runs on the
+// thread that finds it due. If two threads do so at once, the detector aborts the process: "CHECK failed: tsan_rtl.cpp"
+// (go1.26). One processor hides no races, because the detector checks happens-before order, not timing.
 //
-// The limit holds for the process, so neither t nor a test that runs beside it may be parallel.
+// GOMAXPROCS is process-wide, so neither t nor any concurrent test may be parallel.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, f)
 }
 
-// patience is longer than anything takes on a busy machine.
+// timeout is longer than any operation takes on a busy machine.
 const patience = 5 * time.Minute
 
 // Eventually polls a condition that another goroutine is about to make true.
@@ -32,7 +32,7 @@ func Eventually(t testing.TB, is func() bool) {
 		select {
 		case <-again.C:
 		case <-limit:
-			t.Fatal("it never came")
+			t.Fatal("timed out waiting for the condition")
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestTimersDueAtOnce ends the process under the race detector when two processors run the timers.
+// TestTimersDueAtOnce crashes under the race detector if two processors run the timers.
 func TestTimersDueAtOnce(t *testing.T) {
 	Test(t, func(*testing.T) {
 		var waiting sync.WaitGroup

@@ -24,7 +24,7 @@ func found(t *testing.T, name string) *authority.Authority {
 	return a
 }
 
-// issued are credentials of a node that end after so long.
+// issued returns node credentials that expire after the given duration.
 func issued(t *testing.T, by *authority.Authority, name string, lasts time.Duration) Credentials {
 	t.Helper()
 	certificate, key, err := by.Issue(name, "127.0.0.1", time.Now().Add(lasts))
@@ -59,7 +59,7 @@ func TestCredentialsThatCantBeUsed(t *testing.T) {
 	}
 }
 
-// TestStores reads what keytool and openssl make: PKCS12 with a password, and keys in PEM with a passphrase.
+// TestStores reads the formats that keytool and openssl produce: PKCS12 with a password, and encrypted PEM keys.
 func TestStores(t *testing.T) {
 	ca := found(t, "nodes")
 	plain := issued(t, ca, "one", time.Hour)
@@ -102,7 +102,8 @@ func TestStores(t *testing.T) {
 	}
 }
 
-// TestStaleCertificates: servers for clients go on showing a certificate that has ended, for those who check none, and take none in its place that has.
+// TestExpiredCertificates checks that a client-facing server keeps serving an expired certificate, for clients that do
+// not verify it, and does not replace it with another expired one.
 func TestStaleCertificates(t *testing.T) {
 	ca := found(t, "nodes")
 	now := issued(t, ca, "old", -time.Hour)

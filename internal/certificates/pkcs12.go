@@ -12,10 +12,11 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// isStore tells a PKCS12 store, which is a sequence of ASN.1, from PEM.
+// isStore reports whether the text is a PKCS12 store (an ASN.1 sequence) rather than PEM.
 func (t *Text) isStore() bool { return strings.HasPrefix(t.Text, "\x30") }
 
-// keystore reads the one key of a store, with its certificate and those that lead to its authority. A store has them in any order.
+// keystore reads the single key of a store with its certificate chain. The store may hold the certificates in any
+// order.
 func (t *Text) keystore() (own tls.Certificate, err error) {
 	key, first, others, err := pkcs12.DecodeChain([]byte(t.Text), t.Password)
 	if err != nil {
@@ -29,13 +30,13 @@ func (t *Text) keystore() (own tls.Certificate, err error) {
 		}
 	}
 	if own.Leaf == nil {
-		return own, fmt.Errorf("the key in %s has no certificate there", t.Source)
+		return own, fmt.Errorf("%s has no certificate for its key", t.Source)
 	}
 	own.Certificate = chainOf(own.Leaf, all)
 	return own, nil
 }
 
-// chainOf is a certificate and those that lead to its authority.
+// chainOf returns a certificate followed by its issuers.
 func chainOf(leaf *x509.Certificate, all []*x509.Certificate) (chain [][]byte) {
 	for c := leaf; c != nil && len(chain) < len(all); c = issuer(all, c) {
 		chain = append(chain, c.Raw)
@@ -49,7 +50,7 @@ func isPair(key any, c *x509.Certificate) bool {
 	return signs && compares && public.Equal(signer.Public())
 }
 
-// issuer finds the certificate that c was signed with, nil if it is not there or c is its own.
+// issuer returns the certificate that signed c, or nil if it is missing or c is self-signed.
 func issuer(all []*x509.Certificate, c *x509.Certificate) *x509.Certificate {
 	for _, other := range all {
 		if other != c && !bytes.Equal(c.RawSubject, c.RawIssuer) && bytes.Equal(other.RawSubject, c.RawIssuer) {
@@ -59,14 +60,14 @@ func issuer(all []*x509.Certificate, c *x509.Certificate) *x509.Certificate {
 	return nil
 }
 
-// addStore adds the authorities of a store to a pool.
+// addStore adds the CAs of a trust store to a pool.
 func (t *Text) addStore(pool *x509.CertPool) error {
 	trusted, err := pkcs12.DecodeTrustStore([]byte(t.Text), t.Password)
 	if err != nil {
 		return t.closed("ssl.truststore.password", err)
 	}
 	if len(trusted) == 0 {
-		return fmt.Errorf("there is no certificate in %s", t.Source)
+		return fmt.Errorf("no certificate in %s", t.Source)
 	}
 	for _, c := range trusted {
 		pool.AddCert(c)
@@ -74,10 +75,10 @@ func (t *Text) addStore(pool *x509.CertPool) error {
 	return nil
 }
 
-// closed says why a store can't be read.
+// storeError describes why a store cannot be read. password is the name of the password setting.
 func (t *Text) closed(password string, err error) error {
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
-		return fmt.Errorf("%s is a PKCS12 store that does not open by the password that is given (%s)", t.Source, password)
+		return fmt.Errorf("wrong password for PKCS12 store %s (%s)", t.Source, password)
 	}
-	return fmt.Errorf("%s can't be read as a PKCS12 store, and is no PEM: %w", t.Source, err)
+	return fmt.Errorf("%s is neither a valid PKCS12 store nor PEM: %w", t.Source, err)
 }

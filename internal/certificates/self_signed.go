@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// selfSignedYears is how long such a certificate is good.
+// selfSignedYears is the validity period of a self-signed certificate.
 const selfSignedYears = 10
 
-// SelfSigned makes a key and a certificate that no authority has signed, for hosts that are names or addresses. It returns both as PEM.
+// SelfSigned generates a self-signed certificate and its key, both as PEM, for host names or IP addresses.
 func SelfSigned(hosts ...string) (certificate, key []byte, err error) {
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -1,13 +1,13 @@
-// Package certificates has what the ends of TLS connections show of themselves, and whom they trust: from PEM or PKCS12, and read again while
-// connections come, so that it can be replaced while a node runs.
+// Package certificates loads TLS certificates, keys and trusted CAs from PEM or PKCS12. They are read again for new
+// connections, so they can be replaced while a node runs.
 //
-//	store, err := certificates.Open(certificates.Config{Read: read, For: certificates.Servers, Shown: "clients"})
+//	store, err := certificates.Open(certificates.Config{Read: read, For: certificates.Servers, Peers: "clients"})
 //	if err != nil {
 //		return err
 //	}
 //	loaded, err := store.Current() // for each connection
 //
-// It reads no files by itself, and knows nothing of connections.
+// The package does no file or network I/O itself.
 package certificates
 
 import (
@@ -19,42 +19,43 @@ import (
 	"time"
 )
 
-// End says which ends of connections a certificate is for.
+// Usage is the TLS role that a certificate must be valid for.
 type End struct {
 	usages []x509.ExtKeyUsage
 	needs  string
 }
 
 var (
-	// Servers are who is connected to.
+	// Servers requires a server certificate.
 	Servers = End{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, "servers: it needs extendedKeyUsage=serverAuth"}
-	// BothEnds are nodes, which connect to each other.
+	// ServersAndClients is for nodes, which connect to each other.
 	BothEnds = End{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		"both ends of a connection, and a node is at both: it needs extendedKeyUsage=serverAuth,clientAuth"}
+		"both server and client use, as a node requires: it needs extendedKeyUsage=serverAuth,clientAuth"}
 )
 
-// Store has credentials that may be replaced at any time. While what is there then can't be used, what was there before holds on.
+// Store holds credentials that may be replaced at any time. If a replacement is invalid, the previous credentials stay
+// in use.
 type Store struct {
 	cfg Config
 
 	mu          sync.Mutex // guards the rest
 	credentials Credentials
 	now         *Loaded
-	complaint   string // the last one that the log got
+	complaint   string // last error logged
 }
 
-// Config says where credentials come from, and what they are for.
+// Config specifies the source and usage of credentials.
 type Config struct {
 	Read func() (Credentials, error)
 	For  End
-	// Shown says for the log who is shown the certificate, in the plural.
+	// Peers names the recipients of the certificate in log messages, such as "clients".
 	Shown string
-	// Stale lets a certificate be shown that has ended. Who sees it decides; some check none.
+	// AllowExpired keeps serving an expired certificate. Peers decide whether to accept it; some do not verify.
 	Stale  bool
 	Logger *slog.Logger // default slog.Default
 }
 
-// Open fails where the credentials can't be used.
+// Open loads the credentials and fails if they are invalid.
 func Open(cfg Config) (*Store, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -64,10 +65,10 @@ func Open(cfg Config) (*Store, error) {
 	return s, err
 }
 
-// soonEnded is how long before its end a certificate is warned of.
+// expiryWarning is how long before its expiry a certificate is logged as a warning.
 const soonEnded = 30 * 24 * time.Hour
 
-// Current returns what connections that begin now go by.
+// Current returns the credentials for a new connection.
 func (s *Store) Current() (*Loaded, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,9 +82,9 @@ func (s *Store) Current() (*Loaded, error) {
 	ended := s.now.expired()
 	switch {
 	case err != nil:
-		s.complain("the certificate or key has changed and can't be used; what was there before holds on", err)
+		s.complain("cannot load the changed certificate or key; keeping the previous one", err)
 	case ended != nil:
-		s.complain(s.cfg.Shown+" are shown a certificate that they refuse", ended)
+		s.complain("certificate expired; peers that verify it reject it", ended)
 	}
 	if ended != nil && !s.cfg.Stale {
 		return nil, ended
@@ -91,7 +92,8 @@ func (s *Store) Current() (*Loaded, error) {
 	return s.now, nil
 }
 
-// take replaces what is there by credentials that can be used. One that has ended replaces none. It needs mu.
+// install replaces the current credentials with valid new ones. An expired certificate never replaces another. The
+// caller must hold mu.
 func (s *Store) take(credentials Credentials) error {
 	fresh, err := credentials.load(s.cfg.For)
 	if err == nil && (s.now != nil || !s.cfg.Stale) {
@@ -105,21 +107,21 @@ func (s *Store) take(credentials Credentials) error {
 	if time.Until(fresh.Ends()) < soonEnded {
 		log = s.cfg.Logger.Warn
 	}
-	log(s.cfg.Shown+" are shown a certificate", "of", fresh.Source, "ends", fresh.Ends())
+	log("certificate loaded", "peers", s.cfg.Shown, "source", fresh.Source, "expires", fresh.Ends())
 	return nil
 }
 
-// complain tells the log once. It needs mu.
+// logOnce logs an error unless it repeats the last one. The caller must hold mu.
 func (s *Store) complain(what string, err error) {
 	if text := what + err.Error(); text != s.complaint {
 		s.complaint = text
-		s.cfg.Logger.Error(what, "err", err)
+		s.cfg.Logger.Error(what, "peers", s.cfg.Shown, "err", err)
 	}
 }
 
-// Ends is when the first of the certificates does that are shown now.
+// NotAfter returns the earliest expiry time of the current certificates.
 func (s *Store) Ends() time.Time {
-	_, _ = s.Current() // it may have been replaced; the log knows what is wrong
+	_, _ = s.Current() // picks up a replacement; errors are logged
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.MinFunc(s.now.All, func(a, b tls.Certificate) int { return a.Leaf.NotAfter.Compare(b.Leaf.NotAfter) }).Leaf.NotAfter

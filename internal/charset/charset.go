@@ -1,4 +1,4 @@
-// Package charset makes text of files as editors and tools save them.
+// Package charset decodes text files in the encodings that editors and tools produce.
 package charset
 
 import (
@@ -10,25 +10,26 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Lost stands in a text for bytes that are none of UTF-8, as they come from a legacy code page. Which letters they were can't be known.
+// Replacement stands in for bytes that are not valid UTF-8, such as text in a legacy code page.
 const Lost = "\ufffd"
 
-// Decode returns the text of a whole file: without its byte-order mark, from UTF-16 or UTF-32 if it is written in that, and with each
-// line ended by "\n". What can't be read is [Lost].
+// Decode returns the text of a file as UTF-8, without a byte-order mark and with "\n" line endings. It detects UTF-16
+// and UTF-32. Invalid bytes become [Replacement].
 func Decode(file []byte) string {
 	text, err := io.ReadAll(transform.NewReader(strings.NewReader(string(file)), encodingOf(file)))
-	if err != nil { // no decoder of these fails: what is wrong becomes Lost
+	if err != nil { // these decoders never fail; they replace invalid bytes
 		text = file
 	}
 	return Lines(strings.ToValidUTF8(string(text), Lost))
 }
 
-// Lines ends each line of a text with "\n", also those of Windows and of old Macs.
+// Lines converts CRLF and CR line endings to LF.
 func Lines(text string) string { return lineEnds.Replace(text) }
 
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
-// encodingOf goes by the byte-order mark, or by the zeros that UTF-16 and UTF-32 have beside the first letter, which no text has.
+// encodingOf detects the encoding from the byte-order mark, or from the zero bytes in the first character of UTF-16 and
+// UTF-32 text.
 func encodingOf(file []byte) transform.Transformer {
 	var head [4]byte
 	n := copy(head[:], file)
@@ -46,7 +47,7 @@ func encodingOf(file []byte) transform.Transformer {
 	return unicode.BOMOverride(transform.Nop)
 }
 
-// NewReader returns a stream without its byte-order mark, and in UTF-8 where that mark says UTF-16. All else passes as it is.
+// NewReader strips a byte-order mark, and converts to UTF-8 if the mark indicates UTF-16. Other input is unchanged.
 func NewReader(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }

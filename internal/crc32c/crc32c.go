@@ -9,7 +9,7 @@ import (
 
 var table = crc32.MakeTable(crc32.Castagnoli)
 
-// Sum returns the checksum of the buffers one after another.
+// Sum returns the checksum of the concatenated buffers.
 func Sum(bufs ...[]byte) uint32 {
 	var c uint32
 	for _, b := range bufs {
@@ -18,7 +18,7 @@ func Sum(bufs ...[]byte) uint32 {
 	return c
 }
 
-// New computes a checksum of what is written to it.
+// New returns a streaming CRC-32C hash.
 func New() hash.Hash32 { return crc32.New(table) }
 
 // Update adds b to a checksum.
@@ -47,7 +47,7 @@ func (m *matrix) squared() (s matrix) {
 	return s
 }
 
-// zeros[k] is what 2^k zero bytes do to the checksum register.
+// zeros[k] is the effect of 2^k zero bytes on the checksum register.
 var zeros = func() (z [40]matrix) {
 	var bit matrix // one zero bit
 	bit[0] = crc32.Castagnoli

@@ -41,7 +41,8 @@ func BenchmarkCombine(b *testing.B) {
 	}
 }
 
-// Every length around the steps of folding, from every alignment and some checksum on, gives what the standard library gives.
+// Update matches the standard library for every length around the folding steps, every alignment and a nonzero initial
+// checksum.
 func TestUpdateAgreesWithTheStandardLibrary(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	buf := make([]byte, 3<<20)
@@ -60,7 +61,7 @@ func TestUpdateAgreesWithTheStandardLibrary(t *testing.T) {
 	}
 }
 
-// BenchmarkUpdate goes through more than the processor's caches hold, as a node does.
+// BenchmarkUpdate processes more data than the CPU caches hold, as a node does.
 func BenchmarkUpdate(b *testing.B) {
 	all := bytes.Repeat([]byte("not zero"), 16<<20)
 	for _, size := range []int{1 << 10, 1 << 20} {

@@ -6,25 +6,26 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// The standard library reads three places in turn, which a processor does not fetch ahead: a batch that has left the caches takes it three times
-// as long as folding, which reads from front to back.
+// The standard library reads three interleaved streams, which the CPU does not prefetch. For a batch that is no longer
+// cached it takes three times as long as folding, which reads sequentially.
 
-// foldBytes are what one step of folding takes.
+// foldBytes is the number of bytes processed per folding step.
 const foldBytes = 256
 
-// Processors multiply without carry in registers of 512 bits, of 256 bits (AMD's Zen 3, Intel's Alder Lake), or in neither.
+// A CPU supports carry-less multiplication in 512-bit registers, in 256-bit registers (AMD Zen 3, Intel Alder Lake), or
+// in neither.
 var (
 	canFold256 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && hasVPCLMULQDQ()
 	canFold512 = canFold256 && cpu.X86.HasAVX512F
 )
 
-// hasVPCLMULQDQ asks a processor that has AVX2. Package cpu tells it only of those with AVX-512.
+// hasVPCLMULQDQ queries CPUID on a CPU with AVX2. Package cpu reports the feature only for CPUs with AVX-512.
 func hasVPCLMULQDQ() bool
 
 // foldBy moves the low and the high word of a 16-byte lane forward by foldBytes.
 var foldBy = [2]uint64{power(8*foldBytes + 32), power(8*foldBytes - 32)}
 
-// power is x^n modulo the polynomial, with its bits in the order in which a carry-less multiplication of reflected data needs them.
+// power returns x^n modulo the polynomial, in the bit order needed for carry-less multiplication of reflected data.
 func power(n int) uint64 {
 	p := uint32(1) << 31
 	for range n {
@@ -41,9 +42,9 @@ func fold512(register uint32, b []byte, by *[2]uint64) uint32
 //go:noescape
 func fold256(register uint32, b []byte, by *[2]uint64) uint32
 
-// updateLarge adds as much of b to a checksum as it is fast for, and returns the rest.
+// updateLarge adds to a checksum the prefix of b for which folding is faster, and returns the rest.
 func updateLarge(c uint32, b []byte) (uint32, []byte) {
-	const most = 1 << 20 // at a time: the scheduler can't interrupt assembly
+	const most = 1 << 20 // the scheduler cannot preempt assembly
 	for canFold256 && len(b) >= 4*foldBytes {
 		n := min(len(b), most) &^ (foldBytes - 1)
 		if canFold512 {

@@ -2,7 +2,7 @@ package crc32c
 
 import "testing"
 
-// A processor with wide registers runs the code for narrower ones, too.
+// Tests the 256-bit code on a CPU that would use the 512-bit code.
 func TestUpdateWithoutAVX512(t *testing.T) {
 	defer func(was bool) { canFold512 = was }(canFold512)
 	canFold512 = false

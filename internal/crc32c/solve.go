@@ -6,10 +6,10 @@ import (
 	"iter"
 )
 
-// The checksum is linear: a change to the data changes it by the change, shifted through the register once for each
-// byte up to the end. Running the register backwards therefore finds the change that yields a given checksum.
+// The checksum is linear: a change to the data changes the checksum by that change, shifted through the register once
+// for each following byte. Running the register backwards therefore finds the change that yields a given checksum.
 
-// unshift undoes what one zero byte does to the register.
+// unshift reverses the effect of one zero byte on the register.
 func unshift(r uint32) uint32 {
 	for range 8 {
 		if r&(1<<31) != 0 {

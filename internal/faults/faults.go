@@ -1,5 +1,5 @@
-// Package faults has what simulations of clusters share when they do harm: how often each fault comes, between which machines a
-// network fails, and when and how a disk does. Everything follows from the random source that the caller gives.
+// Package faults holds the fault injection shared by cluster simulations: fault frequencies, network partitions, and
+// disk crashes and errors. All choices are determined by the caller's random source.
 package faults
 
 import (
@@ -8,13 +8,13 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Pick chooses one of several.
+// Pick returns a random element of choices.
 func Pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
 
-// Weights say how often each of a list of faults comes, compared with the others.
+// Weights holds the relative frequency of each fault in a list.
 type Weights []int
 
-// Weigh draws weights around what is usual: some faults come more often, and some not at all.
+// Weigh randomizes the usual weights, making some faults more frequent and disabling others.
 func Weigh(rng *rand.Rand, usual ...int) Weights {
 	w := make(Weights, len(usual))
 	for i, often := range usual {
@@ -23,7 +23,7 @@ func Weigh(rng *rand.Rand, usual ...int) Weights {
 	return w
 }
 
-// Next chooses a fault by its place in the list.
+// Next returns the index of a randomly chosen fault.
 func (w Weights) Next(rng *rand.Rand) int {
 	sum := 0
 	for _, weight := range w {
@@ -38,10 +38,10 @@ func (w Weights) Next(rng *rand.Rand) int {
 	return 0
 }
 
-// Cut is a direction in which nothing passes: from one machine to another.
+// Cut is a blocked network direction, from one host to another.
 type Cut[H comparable] [2]H
 
-// Isolate parts a machine from all others.
+// Isolate partitions a host from all others.
 func Isolate[H comparable](host H, all []H) (cuts []Cut[H]) {
 	for _, other := range all {
 		if other != host {
@@ -51,7 +51,7 @@ func Isolate[H comparable](host H, all []H) (cuts []Cut[H]) {
 	return cuts
 }
 
-// OneWay lets a machine hear nothing from most others, or be heard by none of them.
+// OneWay blocks either the inbound or the outbound traffic between a host and most others.
 func OneWay[H comparable](rng *rand.Rand, host H, all []H) (cuts []Cut[H]) {
 	inward := rng.IntN(2) == 0
 	for _, other := range all {
@@ -66,7 +66,7 @@ func OneWay[H comparable](rng *rand.Rand, host H, all []H) (cuts []Cut[H]) {
 	return cuts
 }
 
-// Split parts all machines in two.
+// Split partitions the hosts into two groups.
 func Split[H comparable](rng *rand.Rand, all []H) (cuts []Cut[H]) {
 	var sides [2][]H
 	for _, host := range all {
@@ -79,13 +79,13 @@ func Split[H comparable](rng *rand.Rand, all []H) (cuts []Cut[H]) {
 	return cuts
 }
 
-// Crash is a moment in one of the next operations of a disk.
+// Crash returns a crash point in one of a disk's next operations.
 func Crash(rng *rand.Rand, disk *vfs.Fault) vfs.Point {
 	at := disk.Count(vfs.AnyKind) + rng.IntN(80)
 	return Pick(rng, vfs.Before(at), vfs.After(at), vfs.During(at, rng.IntN(2000)))
 }
 
-// Failure has one of a disk's next operations fail.
+// Failure returns a rule that fails one of a disk's next operations.
 func Failure(rng *rand.Rand) vfs.Rule {
 	rule := vfs.Rule{
 		Kind: Pick(rng, vfs.AnyKind, vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpRename, vfs.OpCreate),

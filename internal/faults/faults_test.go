@@ -15,7 +15,7 @@ func TestCuts(t *testing.T) {
 	for range 100 {
 		split := Split(rng, all)
 		sizes[len(split)] = true
-		for _, cut := range split { // whatever is cut is cut both ways, and no side in itself
+		for _, cut := range split { // every cut is symmetric and between the two sides
 			if cut[0] == cut[1] || !slices.Contains(split, Cut[string]{cut[1], cut[0]}) {
 				t.Fatalf("split: %v", split)
 			}

@@ -1,15 +1,15 @@
-// Package fields reads records that are written as numbers of fixed width, little-endian, and byte strings behind their length.
+// Package fields reads records that consist of fixed-width little-endian integers and length-prefixed byte strings.
 package fields
 
 import "encoding/binary"
 
-// Reader takes fields off a record. After one that is not there, every further one is zero.
+// Reader reads the fields of a record. After a failed read, all further fields are zero.
 type Reader struct {
-	Rest   []byte // what was not taken yet
-	Failed bool   // a field was not there, or could not be what it said
+	Rest   []byte // unread bytes
+	Failed bool   // a field was truncated or invalid
 }
 
-// Bytes takes n bytes. They share the record's memory.
+// Bytes reads n bytes. The result aliases the record.
 func (r *Reader) Bytes(n int) []byte {
 	if r.Failed || n < 0 || n > len(r.Rest) {
 		r.Failed = true
@@ -20,7 +20,7 @@ func (r *Reader) Bytes(n int) []byte {
 	return out
 }
 
-// U8 takes a number of one byte.
+// U8 reads a one-byte integer.
 func (r *Reader) U8() uint8 {
 	if b := r.Bytes(1); b != nil {
 		return b[0]
@@ -28,7 +28,7 @@ func (r *Reader) U8() uint8 {
 	return 0
 }
 
-// U16 takes a number of two bytes.
+// U16 reads a two-byte integer.
 func (r *Reader) U16() uint16 {
 	if b := r.Bytes(2); b != nil {
 		return binary.LittleEndian.Uint16(b)
@@ -36,7 +36,7 @@ func (r *Reader) U16() uint16 {
 	return 0
 }
 
-// U32 takes a number of four bytes.
+// U32 reads a four-byte integer.
 func (r *Reader) U32() uint32 {
 	if b := r.Bytes(4); b != nil {
 		return binary.LittleEndian.Uint32(b)
@@ -44,7 +44,7 @@ func (r *Reader) U32() uint32 {
 	return 0
 }
 
-// U64 takes a number of eight bytes.
+// U64 reads an eight-byte integer.
 func (r *Reader) U64() uint64 {
 	if b := r.Bytes(8); b != nil {
 		return binary.LittleEndian.Uint64(b)
@@ -52,10 +52,11 @@ func (r *Reader) U64() uint64 {
 	return 0
 }
 
-// I64 takes a signed number of eight bytes.
+// I64 reads a signed eight-byte integer.
 func (r *Reader) I64() int64 { return int64(r.U64()) }
 
-// Count takes a number of four bytes of things that take at least size bytes each, so that no count allocates more than the record allows.
+// Count reads a four-byte count of elements of at least size bytes each. It fails if they cannot fit in the record,
+// which bounds allocations.
 func (r *Reader) Count(size int) int {
 	n := r.U32()
 	if uint64(n)*uint64(size) > uint64(len(r.Rest)) {
@@ -65,13 +66,13 @@ func (r *Reader) Count(size int) int {
 	return int(n)
 }
 
-// Text takes what AppendText wrote.
+// Text reads a string written by AppendText.
 func (r *Reader) Text() string { return string(r.Bytes(int(r.U16()))) }
 
-// Whole says that everything was there, and nothing more.
+// Done reports whether all reads succeeded and no bytes remain.
 func (r *Reader) Whole() bool { return !r.Failed && len(r.Rest) == 0 }
 
-// AppendText writes a string of less than 64 KiB behind its length, which takes two bytes.
+// AppendText appends a string of less than 64 KiB with a two-byte length prefix.
 func AppendText(b []byte, s string) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(s))), s...)
 }

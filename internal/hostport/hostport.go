@@ -1,7 +1,7 @@
-// Package hostport reads addresses as people write them.
+// Package hostport parses network addresses leniently.
 //
-//	host, port, err := hostport.Split("::1:9092")     // ::1 and 9092, as of [::1]:9092
-//	addresses := hostport.List("a:9876;[::1]:9876")   // as clients of RocketMQ have them; Kafka's have commas
+//	host, port, err := hostport.Split("::1:9092")   // ::1 and 9092, as for [::1]:9092
+//	addresses := hostport.List("a:9876;[::1]:9876") // RocketMQ uses semicolons, Kafka commas
 package hostport
 
 import (
@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Split is net.SplitHostPort that also takes an IPv6 address without brackets. Since there is a port, the last colon stands before it.
+// Split is like net.SplitHostPort but also accepts an IPv6 address without brackets: the port follows the last colon.
 func Split(address string) (host, port string, err error) {
 	if host, port, err = net.SplitHostPort(address); err == nil {
 		return host, port, nil
@@ -25,7 +25,7 @@ func Split(address string) (host, port string, err error) {
 	return "", "", err
 }
 
-// Host is a host that stands alone, without the brackets that an IPv6 address has beside a port.
+// Host removes the brackets from an IPv6 address.
 func Host(text string) string {
 	inner, opens := strings.CutPrefix(text, "[")
 	inner, closes := strings.CutSuffix(inner, "]")
@@ -35,8 +35,8 @@ func Host(text string) string {
 	return text
 }
 
-// List takes a list of addresses apart, each in the form that can be dialled. What is no address stays as it is, for whoever dials it to
-// complain.
+// List splits an address list and normalizes each address for dialing. Invalid addresses are kept, so that dialing
+// reports the error.
 func List(text string) []string {
 	var all []string
 	for address := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ';' }) {
@@ -51,10 +51,10 @@ func List(text string) []string {
 	return all
 }
 
-// Hint is what to add to a complaint about what may be an IPv6 address without a port; it is empty for others.
+// Hint returns a suffix for the error about an address that may be IPv6 without a port, and "" for other addresses.
 func Hint(address string) string {
 	if strings.Count(address, ":") > 1 {
-		return "; an IPv6 address with its port is written [::1]:9092"
+		return "; write an IPv6 address with a port as [::1]:9092"
 	}
 	return ""
 }

@@ -1,4 +1,4 @@
-// Package leaks fails the tests of a package that leave goroutines behind.
+// Package leaks fails a package's tests if they leak goroutines.
 package leaks
 
 import (
@@ -10,11 +10,11 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is for goroutines that are about to end: those behind a socket that was closed, for one. goleak alone gives them half a
-// second, which is not enough on a busy machine.
+// gracePeriod is the time allowed for goroutines that are about to exit, such as readers of a closed socket. goleak
+// alone allows half a second, which is not enough on a busy machine.
 const patience = time.Minute
 
-// TestMain runs a package's tests and then looks for goroutines.
+// TestMain runs a package's tests and then checks for leaked goroutines.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	for since := time.Now(); code == 0; {

@@ -1,4 +1,4 @@
-// Package loglimit keeps what happens very often from flooding the log: it lets one line a second through and counts the others.
+// Package loglimit rate-limits log messages: it allows one line per second and counts the suppressed ones.
 package loglimit
 
 import (
@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// Interval is the least time between two lines.
+// Interval is the minimum time between two lines.
 const Interval = time.Second
 
-// Limit is for lines of one kind. The zero value is ready. It is safe for concurrent use.
+// Limit rate-limits one kind of message. The zero value is ready to use. It is safe for concurrent use.
 type Limit struct {
 	mu      sync.Mutex // guards what follows
-	last    time.Time  // when the interval began
+	last    time.Time  // start of the current interval
 	written int
 	skipped int
 }
 
-// Allow says whether a line may be written now, and how many were left out since the last one. After a clock was set back, the next line
-// may be written.
+// Allow reports whether a line may be written now, and how many were suppressed since the last one. If the clock moved
+// backward, the line is allowed.
 func (l *Limit) Allow(now time.Time) (skipped int, ok bool) { return l.AllowUpTo(now, 1) }
 
-// AllowUpTo is Allow for several lines in each interval.
+// AllowUpTo is like Allow but permits several lines per interval.
 func (l *Limit) AllowUpTo(now time.Time, lines int) (skipped int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

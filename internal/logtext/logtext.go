@@ -1,4 +1,4 @@
-// Package logtext keeps what is logged during a test.
+// Package logtext captures log output in tests.
 package logtext
 
 import (
@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Text takes lines of many goroutines. The zero Text is empty.
+// Text is a buffer that is safe for concurrent use. The zero value is empty.
 type Text struct {
 	mu   sync.Mutex
 	text strings.Builder // guarded by mu
@@ -19,7 +19,7 @@ func (t *Text) Write(p []byte) (int, error) {
 	return t.text.Write(p)
 }
 
-// String is all that was written so far.
+// String returns all text written so far.
 func (t *Text) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

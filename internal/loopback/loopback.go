@@ -1,5 +1,5 @@
-// Package loopback finds addresses of this machine for nodes of tests, which must know each other's before they are there, or come back
-// to their own.
+// Package loopback allocates loopback addresses for test nodes, which must know each other's addresses before they
+// start and keep their own across restarts.
 package loopback
 
 import (
@@ -8,24 +8,24 @@ import (
 	"sync"
 )
 
-// Ports for nodes lie below those that the system gives to outgoing connections, so that a node which is killed finds its own still
-// free when it is started again. They are divided into blocks, each for one process, which holds the block's first port for as
-// long as it lives: tests that run at the same time never get each other's ports, not even those of a node that is down.
+// Node ports lie below the ephemeral range, so a killed node finds its ports still free on restart. The ports are
+// divided into blocks, one per process. A process holds its block's first port for its lifetime, so concurrent tests
+// never get each other's ports, even those of a stopped node.
 const (
 	firstPort = 20_000
 	lastPort  = 30_000
 	blockSize = 400
 )
 
-// block is this process's.
+// block is this process's port block.
 var block struct {
 	sync.Mutex
-	held  net.Listener // at its first port; nil: there is no block yet
+	held  net.Listener // listener on the first port; nil until a block is reserved
 	first int
-	given int // ports after the first
+	given int // number of ports handed out
 }
 
-// FreeAddresses are different ones of 127.0.0.1 that nobody uses. A port is given away again only when all others were.
+// FreeAddresses returns distinct unused addresses on 127.0.0.1. A port is reused only after all others in the block.
 func FreeAddresses(count int) ([]string, error) {
 	block.Lock()
 	defer block.Unlock()
@@ -43,7 +43,7 @@ func FreeAddresses(count int) ([]string, error) {
 		block.given++
 		l, err := net.Listen("tcp", address)
 		if err != nil {
-			continue // it is in use
+			continue // in use
 		}
 		if err := l.Close(); err != nil {
 			return nil, err
@@ -51,12 +51,12 @@ func FreeAddresses(count int) ([]string, error) {
 		addresses = append(addresses, address)
 	}
 	if len(addresses) < count {
-		return nil, fmt.Errorf("%d addresses are wanted, and %d of the %d ports from %d on are free", count, len(addresses), blockSize, block.first)
+		return nil, fmt.Errorf("need %d addresses, but only %d of the %d ports from %d are free", count, len(addresses), blockSize, block.first)
 	}
 	return addresses, nil
 }
 
-// reserve takes the first block that no process has.
+// reserve takes the first block that no other process holds.
 func reserve() error {
 	for first := firstPort; first < lastPort; first += blockSize {
 		l, err := net.Listen("tcp", localAddress(first))

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestFreeAddresses: whoever asks next gets others, as long as there are any.
+// TestFreeAddresses checks that successive calls return different addresses.
 func TestFreeAddresses(t *testing.T) {
 	var all []string
 	for range 10 {

@@ -8,8 +8,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// Serve lets handle speak with everybody who connects to the address that it returns. That ends with the test, and what handle has left open
-// is closed.
+// Serve listens on a loopback address until the test ends and calls handle for each connection. The connection is
+// closed when handle returns.
 func Serve(t testing.TB, handle func(net.Conn)) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

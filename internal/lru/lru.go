@@ -1,4 +1,4 @@
-// Package lru keeps values within a budget. The least recently used ones go first.
+// Package lru is a cost-bounded cache that evicts the least recently used values.
 package lru
 
 import "container/list"
@@ -16,12 +16,12 @@ type entry[K comparable, V any] struct {
 	cost  int64
 }
 
-// New makes a cache for values that cost no more than limit together.
+// New returns a cache whose values have a total cost of at most limit.
 func New[K comparable, V any](limit int64) *Cache[K, V] {
 	return &Cache[K, V]{limit: limit, entries: map[K]*list.Element{}}
 }
 
-// Get returns a value, which counts as used now.
+// Get returns a value and marks it as recently used.
 func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
 	e := c.entries[key]
 	if e == nil {
@@ -31,7 +31,7 @@ func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
 	return e.Value.(*entry[K, V]).value, true
 }
 
-// Add keeps a value unless there is one with this key, and drops others until all fit.
+// Add stores a value unless the key exists, and evicts values until the total cost is within the limit.
 func (c *Cache[K, V]) Add(key K, value V, cost int64) {
 	if c.entries[key] != nil {
 		return

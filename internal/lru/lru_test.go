@@ -6,11 +6,11 @@ func TestCacheDropsTheLeastRecentlyUsed(t *testing.T) {
 	c := New[string, int](10)
 	c.Add("a", 1, 4)
 	c.Add("b", 2, 4)
-	c.Add("a", 9, 4) // is there
+	c.Add("a", 9, 4) // already present
 	if v, ok := c.Get("a"); !ok || v != 1 {
 		t.Errorf("a is %d, %v", v, ok)
 	}
-	c.Add("c", 3, 5) // b has to go, a was used since
+	c.Add("c", 3, 5) // evicts b, because a was used more recently
 	if _, ok := c.Get("b"); ok {
 		t.Error("b is kept, though it was used least recently")
 	}

@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// translations is the folder whose pages have the names of the English ones in docs.
+// translations is the directory of translated pages, which have the same names as the English ones in docs.
 const translations = "docs/zh-CN"
 
-// Check looks for links that lead nowhere, for pages that no README leads to, and for translations with other code than their originals.
+// Check finds broken links, pages that no README links to, and translations whose code differs from the original.
 func Check(root fs.FS) ([]string, error) {
 	pages, err := Read(root)
 	if err != nil {
@@ -50,7 +50,7 @@ func (c *checker) report(format string, args ...any) {
 
 func (c *checker) links(p *Page) {
 	for _, l := range p.Links {
-		if strings.Contains(l.Target, ":") { // another site
+		if strings.Contains(l.Target, ":") { // an external link
 			continue
 		}
 		file, anchor, _ := strings.Cut(l.Target, "#")
@@ -64,18 +64,18 @@ func (c *checker) links(p *Page) {
 	}
 }
 
-// missing says what a link to a file and a heading does not find.
+// missing returns the reason why a link to a file and heading is broken, or "".
 func (c *checker) missing(name, anchor string) string {
 	if _, err := fs.Stat(c.root, name); err != nil {
-		return "there is no such file"
+		return "no such file"
 	}
 	if page := c.pages[name]; anchor != "" && (page == nil || !page.Anchors[anchor]) {
-		return "there is no such heading"
+		return "no such heading"
 	}
 	return ""
 }
 
-// listed demands that an overview leads to every page of a folder.
+// listed checks that a README links to every page in a directory.
 func (c *checker) listed(readme, folder string) {
 	start := c.pages[readme]
 	if start == nil {
@@ -88,12 +88,13 @@ func (c *checker) listed(readme, folder string) {
 			return path.Join(path.Dir(readme), file) == name
 		}
 		if path.Dir(name) == folder && name != readme && !slices.ContainsFunc(start.Links, isTarget) {
-			c.report("%s does not lead to %s", readme, name)
+			c.report("%s does not link to %s", readme, name)
 		}
 	}
 }
 
-// translation demands the original's code of a translated page, so that a command that is mended in one language is mended in both.
+// translation checks that a translated page has the same code blocks as its original, so that a command is fixed in
+// both languages.
 func (c *checker) translation(p *Page) {
 	original := "README.md"
 	if path.Dir(p.Path) == translations {
@@ -108,7 +109,7 @@ func (c *checker) translation(p *Page) {
 	}
 	codeOf := func(p *Page) (texts []string) {
 		for _, b := range p.Blocks {
-			if b.Kind != "" && b.Kind != "text" { // those are pictures and output, which have words in them
+			if b.Kind != "" && b.Kind != "text" { // skip diagrams and output, which are translated
 				texts = append(texts, b.Kind+"\n"+withoutComments(b.Text))
 			}
 		}
@@ -119,7 +120,7 @@ func (c *checker) translation(p *Page) {
 		for at < min(len(a), len(b)) && a[at] == b[at] {
 			at++
 		}
-		c.report("%s and %s differ in their code, from block %d on", original, p.Path, at+1)
+		c.report("%s and %s have different code, starting at block %d", original, p.Path, at+1)
 	}
 }
 
@@ -129,7 +130,7 @@ func withoutComments(code string) string { return comment.ReplaceAllString(code,
 
 var mention = regexp.MustCompile(`\bdocs/[A-Za-z0-9/_-]+\.(?:md|svg)(?:#[A-Za-z0-9_-]+)?`)
 
-// mentions looks for pages that comments, messages and manifests name.
+// mentions checks the pages that are referenced in comments, messages and manifests.
 func (c *checker) mentions() error {
 	return fs.WalkDir(c.root, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
@@ -139,7 +140,7 @@ func (c *checker) mentions() error {
 			return fs.SkipDir
 		case d.IsDir() || !slices.Contains([]string{".go", ".yaml", ".yml", ".json", ".conf", ".properties", ""}, path.Ext(name)):
 			return nil
-		case strings.HasPrefix(name, "internal/manual/"): // its tests name pages that are not there
+		case strings.HasPrefix(name, "internal/manual/"): // its tests reference nonexistent pages
 			return nil
 		}
 		text, err := fs.ReadFile(c.root, name)

@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// A Command is one call of a program that a page shows.
+// A Command is a program invocation shown on a page.
 type Command struct {
 	Line   int
 	Args   []string // without the program's name
-	InText bool     // within a sentence, where a verb may stand without its arguments
+	InText bool     // inline code, where arguments may be omitted
 }
 
-// shell lists the kinds of blocks whose lines are for a terminal.
+// shell lists the kinds of code blocks that contain shell commands.
 var shell = []string{"", "sh", "sh server", "sh stopped", "console"}
 
-// Commands lists how the page calls a program: in blocks for a terminal, and within sentences.
+// Commands returns the invocations of a program in shell blocks and inline code.
 func (p *Page) Commands(program string) []Command {
 	var all []Command
 	for _, block := range p.Blocks {
@@ -47,7 +47,7 @@ func (p *Page) Commands(program string) []Command {
 
 var variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
 
-// calls finds the program where a shell would look for one: at the beginning, behind variables, and behind an operator.
+// calls finds the program in command position: at the start, after variable assignments, or after an operator.
 func calls(program string, line int, text string) (all []Command) {
 	var current *Command
 	begins := true
@@ -67,13 +67,13 @@ func calls(program string, line int, text string) (all []Command) {
 	return all
 }
 
-// A Word is what a shell makes one argument of, or an operator between commands.
+// A Word is one shell argument, or an operator between commands.
 type Word struct {
 	Text     string
 	Operator bool
 }
 
-// Words splits a line as a shell does, without its expansions, and leaves a comment out.
+// Words splits a line as a shell does, without expansions, and drops a trailing comment.
 func Words(line string) (words []Word) {
 	var word strings.Builder
 	var quote rune

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestPages follows every link of this project's pages.
+// TestPages checks every link in this project's pages.
 func TestPages(t *testing.T) {
 	findings, err := Check(os.DirFS("../.."))
 	must.OK(t, err)
@@ -19,7 +19,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestCheck: what is wrong with a manual is found, and nothing else.
+// TestCheck checks that each kind of defect is found, without false positives.
 func TestCheck(t *testing.T) {
 	const chinese = "[首页](README.md) [监控](docs/zh-CN/monitoring.md)\n"
 	good := map[string]string{
@@ -55,7 +55,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestCommands: a call is found wherever a reader would take it for one.
+// TestCommands checks that invocations are found in every command position.
 func TestCommands(t *testing.T) {
 	page := Parse("x.md", "Run `duolog doctor`, not `duolog`.\n```sh\nbin/duolog produce hello 'it is paid' --key \\\n  order-42   # a comment\n"+
 		"A=1 duolog start & duolog health | grep duolog\necho duolog start\n```\n```go\nduolog x\n```\n")

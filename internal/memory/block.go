@@ -1,14 +1,14 @@
-// Package memory keeps large pieces of memory in use that would otherwise be allocated and cleared anew for every request.
+// Package memory pools large buffers that would otherwise be allocated and zeroed for every request.
 //
-// A [Block] is used again when the last of its holders has released it. A holder that cannot say when it is done never releases,
-// and then the garbage collector has the block, as it has any other memory.
+// A [Block] is reference-counted and is reused after its last holder releases it. A holder that cannot tell when it is
+// done never releases, and the block is then garbage-collected like any other memory.
 //
-//	b := memory.New(size) // one holder: who made it
-//	b.Hold()              // before somebody else gets to see the bytes
-//	b.Release()           // by each holder, after its last look at them
+//	b := memory.New(size) // one holder: the creator
+//	b.Hold()              // before sharing the bytes with another holder
+//	b.Release()           // by each holder, after its last access
 //
-// So a release that is missing costs an allocation, and one too many corrupts data: it panics where it can be noticed. Race
-// builds, and tests that call [Poison], overwrite what is released, so that nobody who still looks at it finds what he expects.
+// A missing release therefore costs an allocation, while an extra release corrupts data; it panics when detected. Race
+// builds, and tests that call [Poison], overwrite released memory to expose use after release.
 package memory
 
 import (
@@ -16,29 +16,29 @@ import (
 	"sync/atomic"
 )
 
-// Block is a piece of memory that several may hold. All methods may be called on nil, which is memory of the garbage collector's,
-// and on the zero Block, which is none.
+// Block is a reference-counted buffer. All methods may be called on nil, which stands for garbage-collected memory, and
+// on the zero Block, which has no memory.
 type Block struct {
 	piece   *piece
 	holders atomic.Int32
 }
 
-// piece is what is used again.
+// buffer is the pooled memory of a Block.
 type piece struct {
 	bytes []byte
 	class int
-	put   uint64 // orders the pieces on the shelf
+	put   uint64 // sequence number in the large pool
 }
 
-// New returns a block of size bytes, whatever they are, with one holder.
+// New returns a block of size uninitialized bytes, with one holder.
 func New(size int) *Block {
 	b := &Block{}
 	b.Allocate(size)
 	return b
 }
 
-// Allocate gives a zero Block its memory and one holder, and returns its bytes, whatever they are. It is for blocks that are
-// part of something else.
+// Allocate gives a zero Block its memory and one holder, and returns the uninitialized bytes. It is for blocks embedded
+// in another struct.
 func (b *Block) Allocate(size int) []byte {
 	b.holders.Store(1)
 	class := classOf(size)
@@ -51,8 +51,8 @@ func (b *Block) Allocate(size int) []byte {
 	return b.piece.bytes[:size:size]
 }
 
-// Grow moves the block to memory of size bytes that begins with keep, its bytes so far. Only its one holder may
-// do so.
+// Grow reallocates the block to size bytes and copies keep, its current contents, to the start. The caller must be the
+// only holder.
 func (b *Block) Grow(size int, keep []byte) []byte {
 	var old Block
 	old.piece, b.piece = b.piece, nil
@@ -63,7 +63,7 @@ func (b *Block) Grow(size int, keep []byte) []byte {
 	return grown
 }
 
-// Bytes is all of the block's memory, which may be more than was asked for.
+// Bytes returns the block's whole memory, which may exceed the requested size.
 func (b *Block) Bytes() []byte {
 	if b.piece == nil {
 		return nil
@@ -71,14 +71,14 @@ func (b *Block) Bytes() []byte {
 	return b.piece.bytes
 }
 
-// Hold adds a holder. The caller is one itself, or holds back those who are.
+// Hold adds a holder. The caller must be a holder, or must prevent the holders from releasing.
 func (b *Block) Hold() {
 	if b != nil {
 		b.holders.Add(1)
 	}
 }
 
-// Release ends one holder's use.
+// Release drops one holder's reference.
 func (b *Block) Release() {
 	if b == nil {
 		return
@@ -88,7 +88,7 @@ func (b *Block) Release() {
 		return
 	}
 	if left < 0 {
-		panic("memory: a block was released more often than it was held")
+		panic("memory: block released more often than it was held")
 	}
 	if p := b.piece; p != nil {
 		b.piece = nil
@@ -99,17 +99,17 @@ func (b *Block) Release() {
 	}
 }
 
-// Classes are four to a doubling, so that at most a fifth of a new piece is unused.
+// There are four size classes per doubling, so at most a fifth of a new buffer is unused.
 const (
-	smallest = 512      // bytes of the first class; less is allocated as fast as it is found here
-	classes  = 4*16 + 1 // up to 32 MiB; what is larger is the garbage collector's
+	smallest = 512      // size of the first class; smaller buffers are cheaper to allocate than to pool
+	classes  = 4*16 + 1 // up to 32 MiB; larger buffers are not pooled
 )
 
 func classSize(class int) int {
 	return smallest / 4 * (4 + class%4) << (class / 4)
 }
 
-// classOf is the smallest class that holds size bytes, or classes if none does.
+// classOf returns the smallest class that holds size bytes, or classes if none does.
 func classOf(size int) int {
 	if size <= smallest {
 		return 0

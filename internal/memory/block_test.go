@@ -41,7 +41,7 @@ func TestReleasedMemoryIsPoisoned(t *testing.T) {
 	}
 	piece := b.piece
 	b.Release()
-	if piece.bytes[0] == 1 || piece.bytes[999] == 2 { // nobody else in this test takes it from the pool
+	if piece.bytes[0] == 1 || piece.bytes[999] == 2 { // nothing else in this test takes it from the pool
 		t.Fatal("a block that nobody holds keeps its bytes")
 	}
 	defer func() {
@@ -52,7 +52,7 @@ func TestReleasedMemoryIsPoisoned(t *testing.T) {
 	b.Release()
 }
 
-// Many at once: whoever holds a block finds in it what he wrote.
+// Under concurrency, each holder reads back its own writes.
 func TestHoldersSeeTheirOwnBytes(t *testing.T) {
 	Poison(true)
 	var group sync.WaitGroup

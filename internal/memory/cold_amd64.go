@@ -2,10 +2,10 @@ package memory
 
 import "unsafe"
 
-// lineBytes is the size of a line of the processor's caches.
+// lineBytes is the CPU cache line size.
 const lineBytes = 64
 
-// copyPastCaches takes slices of one length, which is coldFrom at least.
+// copyPastCaches requires slices of equal length, at least coldFrom.
 func copyPastCaches(dst, src []byte) {
 	head := int(-uintptr(unsafe.Pointer(&dst[0])) % lineBytes)
 	lines := (len(dst) - head) / lineBytes

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestColdCopiesAreCopies holds them against copy, from and to every place within a line.
+// TestCopyColdMatchesCopy compares with copy for every source and destination alignment within a cache line.
 func TestColdCopiesAreCopies(t *testing.T) {
 	const room = 2 * coldFrom
 	src := make([]byte, room)
@@ -29,7 +29,7 @@ func TestColdCopiesAreCopies(t *testing.T) {
 				continue
 			}
 			clear(got)
-			if copyPastCaches(got[at:at+size], from[:size]); !bytes.Equal(got, want) { // which a race build leaves out
+			if copyPastCaches(got[at:at+size], from[:size]); !bytes.Equal(got, want) { // CopyCold skips this in race builds
 				t.Fatalf("%d bytes past the caches to place %d differ", size, at)
 			}
 		}

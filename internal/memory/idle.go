@@ -6,15 +6,16 @@ import (
 	"sync"
 )
 
-// Small pieces wait for their next use in a sync.Pool of their class. That would keep too many large ones: a piece for each processor in each class,
-// and in each class as many as it has ever needed at once, while the sizes of a client's requests wander through all of them.
+// Idle small buffers are kept in one sync.Pool per class. That would retain too many large ones: one per processor and
+// class, and in each class as many as were ever in use at once, while a client's request sizes drift through all
+// classes.
 
 const (
-	// largeFrom is the first class of large pieces: 256 KiB.
+	// largeFrom is the first class of large buffers: 256 KiB.
 	largeFrom = 4 * 9
-	// largerBy is how many classes above the one that is asked for a large piece may come from, so that half of it is unused at most.
+	// largerBy is how many classes above the requested one a large buffer may be, so that at most half of it is unused.
 	largerBy = 3
-	// spareBytes of idle large pieces may stay although none of them fits.
+	// spareBytes is the size of idle large buffers that may be kept even when none of them fits a request.
 	spareBytes = 8 << 20
 )
 
@@ -23,7 +24,7 @@ var (
 	large shelf
 )
 
-// take returns an idle piece that serves a class, or nil.
+// take returns an idle buffer for a class, or nil.
 func take(class int) *piece {
 	if class >= largeFrom {
 		return large.take(class)
@@ -40,13 +41,14 @@ func put(p *piece) {
 	small[p.class].Put(p)
 }
 
-// shelf has the idle large pieces of all processors. As in a sync.Pool, a piece that lies there from one garbage collection to the next is let go.
-// Collections are rare while all comes from here. So a piece that has to be made also takes the place of the oldest idle ones.
+// largePool holds the idle large buffers of all processors. As in a sync.Pool, a buffer that stays idle for a whole GC
+// cycle is dropped. Collections are rare while all buffers come from the pool, so allocating a new buffer also drops
+// the oldest idle ones.
 type shelf struct {
 	mu       sync.Mutex
-	idle     [classes][]*piece // the one that was put last comes last
-	stale    [classes]int      // how many of them have lain there since the last collection
-	bytes    int               // of all of them
+	idle     [classes][]*piece // most recently added last
+	stale    [classes]int      // number idle since the last collection
+	bytes    int               // total size of idle buffers
 	puts     uint64
 	watching bool // collected will be called
 }
@@ -67,7 +69,7 @@ func (s *shelf) take(class int) *piece {
 	return nil
 }
 
-// shrink lets go of the pieces that have been idle longest, until no more than so many bytes are left. It needs mu.
+// shrink drops the longest-idle buffers until at most bytes remain. The caller must hold mu.
 func (s *shelf) shrink(bytes int) {
 	for s.bytes > bytes {
 		oldest := -1
@@ -80,7 +82,7 @@ func (s *shelf) shrink(bytes int) {
 	}
 }
 
-// drop lets go of the oldest pieces of a class. It needs mu.
+// drop removes the oldest buffers of a class. The caller must hold mu.
 func (s *shelf) drop(class, count int) {
 	s.idle[class] = slices.Delete(s.idle[class], 0, count)
 	s.stale[class] = max(s.stale[class]-count, 0)
@@ -97,7 +99,7 @@ func (s *shelf) put(p *piece) {
 	s.watch()
 }
 
-// watch has collected called after the next collection. It needs mu.
+// watch schedules a call of collected after the next collection. The caller must hold mu.
 func (s *shelf) watch() {
 	if !s.watching {
 		s.watching = true
@@ -113,7 +115,8 @@ func (s *shelf) collected() {
 	}
 }
 
-// age lets the stale pieces go, and says whether others are left, which are stale from now on. It needs mu.
+// age drops the stale buffers, marks the remaining ones as stale, and reports whether any remain. The caller must hold
+// mu.
 func (s *shelf) age() (left bool) {
 	for c := range s.idle {
 		s.drop(c, s.stale[c])

@@ -7,7 +7,7 @@ import (
 	"weak"
 )
 
-// unwatched is a shelf that hears of collections from the test alone.
+// unwatched returns a pool that ages only when the test tells it to.
 func unwatched() *shelf { return &shelf{watching: true} }
 
 func TestShelfGivesTheSmallestPieceThatFits(t *testing.T) {
@@ -42,7 +42,7 @@ func TestShelfKeepsWhatWasUsedSinceTheLastCollection(t *testing.T) {
 	}
 }
 
-// Requests grow through all classes, and no collection comes.
+// Request sizes grow through all classes, without a collection.
 func TestShelfDoesNotKeepEverySizeThatWasInUse(t *testing.T) {
 	const atOnce = 8
 	s := unwatched()
@@ -68,7 +68,7 @@ func TestShelfDoesNotKeepEverySizeThatWasInUse(t *testing.T) {
 	}
 }
 
-// It hangs if the shelf is not told of collections.
+// The test hangs if the pool is not notified of collections.
 func TestIdlePiecesAreCollected(t *testing.T) {
 	s, p := new(shelf), &piece{class: largeFrom}
 	seen := weak.Make(p)

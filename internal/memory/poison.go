@@ -9,12 +9,12 @@ var poisoned atomic.Bool
 
 func init() { poisoned.Store(raceBuild || poison != "") }
 
-// Poison says whether every block is overwritten when it is released.
+// Poison sets whether every block is overwritten when it is released.
 func Poison(on bool) { poisoned.Store(on) }
 
 func overwrite(b []byte) { fill(b, 0xDB) }
 
-// fill writes by large steps: the race detector looks at each.
+// fill uses a few large copies, because the race detector instruments each write.
 func fill(b []byte, with byte) {
 	b[0] = with
 	for n := 1; n < len(b); n *= 2 {

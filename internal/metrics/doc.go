@@ -1,7 +1,7 @@
-// Package metrics is the metrics registry: counters, gauges and histograms that /metrics shows.
+// Package metrics is the metrics registry: the counters, gauges and histograms served at /metrics.
 //
-// It owns the Prometheus client library; no other package imports it. A package declares what it counts in its own
-// metrics.go, from a *Registry that its Config carries:
+// It is the only package that imports the Prometheus client library. Other packages declare their metrics in their own
+// metrics.go, using the *Registry from their Config:
 //
 //	type counters struct {
 //		appends metrics.Counter
@@ -15,9 +15,9 @@
 //		}
 //	}
 //
-// A nil *Registry is valid: what it makes counts, and is shown nowhere. Names begin with duolog_, then the room, then the
-// thing, then the unit; counters end in _total. A label's values must come from a set that the node bounds (an API's name,
-// a protocol), never from what a client sends.
+// A nil *Registry is valid: its metrics work but are not exported. Names have the form
+// duolog_<component>_<subject>_<unit>, and counters end in _total. Label values must come from a set that the node
+// bounds (an API name, a protocol), never from client input.
 //
-// It does not aggregate, does not push, and knows no message.
+// The package does not aggregate or push metrics.
 package metrics

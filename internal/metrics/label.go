@@ -7,9 +7,9 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-// label makes a value that a label can have of a name that anybody may have chosen. The library refuses what is no UTF-8, and a
-// single refused row would fail the whole scrape; what can't be seen stands as in a Go string, because people read the page in
-// terminals; and of a name longer than text.MaxName only the beginning is shown, with a hash that tells it from others.
+// label converts an untrusted name to a safe label value. Invalid UTF-8 is escaped, because the library rejects it and
+// one rejected series would fail the whole scrape. Unprintable characters are escaped as in a Go string, because the
+// page is read in terminals. A name longer than text.MaxName is truncated and gets a distinguishing hash.
 func label(name string) string {
 	if len(name) <= text.MaxName && text.IsPrintable(name) {
 		return name

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestNamesAreLabels: a page is served whatever things are called, in one line for each and without terminal escapes.
+// TestUntrustedLabelValues checks that any name is served, on one line and without terminal escapes.
 func TestNamesAreLabels(t *testing.T) {
 	long := strings.Repeat("語", 1000)
 	names := []string{
@@ -30,7 +30,7 @@ func TestNamesAreLabels(t *testing.T) {
 		`duolog_things{what="billing"} 0`,
 		`duolog_things{what="say \"hi\" \\o/"} 1`,
 		`duolog_things{what="客户端"} 2`,
-		`duolog_things{what="caf\\xe9"} 3`, // the last name looks like this one, and is left out
+		`duolog_things{what="caf\\xe9"} 3`, // the last name collides with this one and is dropped
 		`duolog_things{what="caf\\xe8"} 4`,
 		`duolog_things{what="a\\nb"} 6`,
 		`duolog_things{what="\\x1b[2J"} 7`,

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// Counter only rises; Gauge goes both ways; Histogram counts observations by size.
+// Counter, Gauge and Histogram are the Prometheus metric types.
 type (
 	Counter   = prometheus.Counter
 	Gauge     = prometheus.Gauge
@@ -21,7 +21,7 @@ var Latencies = []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .0
 // Sizes are histogram bounds in bytes, from a small message to the largest frame.
 var Sizes = []float64{64, 256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20}
 
-// Registry holds what one node counts. Its methods are safe for concurrent use.
+// Registry holds the metrics of one node. Its methods are safe for concurrent use.
 type Registry struct {
 	prometheus *prometheus.Registry
 	registerer prometheus.Registerer // prometheus, or a wrapper that adds labels
@@ -29,7 +29,7 @@ type Registry struct {
 	rows       *readers
 }
 
-// New returns a registry that already shows the process and the Go runtime.
+// New returns a registry with the process and Go runtime collectors.
 func New() *Registry {
 	p := prometheus.NewRegistry()
 	r := &Registry{prometheus: p, registerer: p, histograms: &sync.Map{}, rows: &readers{}}
@@ -40,8 +40,8 @@ func New() *Registry {
 	return r
 }
 
-// Labeled returns a view of the registry: all that is made through it has one more label. It serves things of which a
-// node has a few, such as its logs.
+// Labeled returns a view of the registry that adds a label to every metric created through it. It is meant for
+// components of which a node has only a few, such as logs.
 func (r *Registry) Labeled(name, value string) *Registry {
 	if r == nil {
 		return nil
@@ -49,32 +49,32 @@ func (r *Registry) Labeled(name, value string) *Registry {
 	return &Registry{r.prometheus, prometheus.WrapRegistererWith(prometheus.Labels{name: label(value)}, r.registerer), r.histograms, r.rows}
 }
 
-// Counter makes a counter, or returns the one that has this name.
+// Counter registers a counter, or returns the existing one with this name.
 func (r *Registry) Counter(name, help string) Counter {
 	return register(r, prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help}))
 }
 
-// Counters makes a family of counters told apart by labels; With panics when given another number of values.
+// Counters registers a family of labeled counters. With panics if the number of values differs from that of labels.
 func (r *Registry) Counters(name, help string, labels ...string) *CounterFamily {
 	return &CounterFamily{register(r, prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels))}
 }
 
-// Gauge makes a gauge, or returns the one that has this name.
+// Gauge registers a gauge, or returns the existing one with this name.
 func (r *Registry) Gauge(name, help string) Gauge {
 	return register(r, prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help}))
 }
 
-// GaugeFunc shows what read returns at the moment of a scrape; read must be fast and safe for concurrent use.
+// GaugeFunc registers a gauge that calls read at each scrape. read must be fast and safe for concurrent use.
 func (r *Registry) GaugeFunc(name, help string, read func() float64) {
 	register(r, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, read))
 }
 
-// CounterFunc is GaugeFunc for a number that only rises.
+// CounterFunc is like GaugeFunc for a monotonic value.
 func (r *Registry) CounterFunc(name, help string, read func() float64) {
 	register(r, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, read))
 }
 
-// Info shows a constant 1 whose label values carry facts, such as a version.
+// Info registers a gauge with the constant value 1 whose labels carry information, such as a version.
 func (r *Registry) Info(name, help string, facts map[string]string) {
 	shown := prometheus.Labels{}
 	for of, value := range facts {
@@ -85,12 +85,12 @@ func (r *Registry) Info(name, help string, facts map[string]string) {
 	register(r, g)
 }
 
-// Histogram makes a histogram with the given upper bounds, or returns the one that has this name.
+// Histogram registers a histogram with the given upper bounds, or returns the existing one with this name.
 func (r *Registry) Histogram(name, help string, bounds []float64) Histogram {
 	return register(r, prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: bounds}))
 }
 
-// Histograms makes a family of histograms told apart by labels.
+// Histograms registers a family of labeled histograms.
 func (r *Registry) Histograms(name, help string, bounds []float64, labels ...string) *HistogramFamily {
 	v := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: bounds}, labels)
 	f := &HistogramFamily{register(r, v)}
@@ -100,7 +100,7 @@ func (r *Registry) Histograms(name, help string, bounds []float64, labels ...str
 	return f
 }
 
-// HistogramsNamed finds a family that was made by Histograms.
+// HistogramsNamed returns a family registered by Histograms.
 func (r *Registry) HistogramsNamed(name string) (*HistogramFamily, bool) {
 	if r == nil {
 		return nil, false
@@ -112,24 +112,24 @@ func (r *Registry) HistogramsNamed(name string) (*HistogramFamily, bool) {
 	return f.(*HistogramFamily), true
 }
 
-// CounterFamily is a set of counters told apart by label values.
+// CounterFamily is a set of counters distinguished by label values.
 type CounterFamily struct{ vec *prometheus.CounterVec }
 
-// With returns the counter of these label values, which stand in the order of the labels.
+// With returns the counter for the label values, given in the order of the labels.
 func (f *CounterFamily) With(values ...string) Counter {
 	return f.vec.WithLabelValues(labels(values)...)
 }
 
-// HistogramFamily is a set of histograms told apart by label values.
+// HistogramFamily is a set of histograms distinguished by label values.
 type HistogramFamily struct{ vec *prometheus.HistogramVec }
 
-// With returns the histogram of these label values, which stand in the order of the labels.
+// With returns the histogram for the label values, given in the order of the labels.
 func (f *HistogramFamily) With(values ...string) Histogram {
 	return f.vec.WithLabelValues(labels(values)...)
 }
 
-// register adds c to the registry. Two shards of one node count into one metric, so a name that is there already is
-// answered with the collector that has it.
+// register adds c to the registry. If the name is already registered it returns the existing collector, so that the
+// shards of a node share one metric.
 func register[C prometheus.Collector](r *Registry, c C) C {
 	if r == nil {
 		return c
@@ -141,7 +141,7 @@ func register[C prometheus.Collector](r *Registry, c C) C {
 		}
 	}
 	if err != nil {
-		panic(err) // a name that is no name, or one name with two meanings: a programming mistake
+		panic(err) // an invalid or conflicting name is a programming error
 	}
 	return c
 }

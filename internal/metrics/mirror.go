@@ -11,17 +11,18 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Mirror says how a family of histograms with one label is shown once more, as another system's boards know it.
+// Mirror describes how a histogram family with one label is exported a second time, under the name that another
+// system's dashboards expect.
 type Mirror struct {
 	Name, Help string
-	Label      string                    // what the label is called there
-	Spell      func(value string) string // its values there; nil: the same
-	Scale      float64                   // from seconds to the unit there
-	Quantiles  []float64                 // a summary with these, of the last minutes; none: a histogram
+	Label      string                    // label name in the mirrored metric
+	Spell      func(value string) string // maps label values; nil keeps them
+	Scale      float64                   // factor from seconds to the mirrored unit
+	Quantiles  []float64                 // if set, export a summary of the last minutes instead of a histogram
 	Now        func() time.Time          // default time.Now
 }
 
-// Mirrored shows the histograms of f as m says, through r.
+// Mirrored registers a mirror of f as described by m.
 func (r *Registry) Mirrored(f *HistogramFamily, m Mirror) {
 	if r == nil {
 		return
@@ -35,21 +36,21 @@ func (r *Registry) Mirrored(f *HistogramFamily, m Mirror) {
 	register(r, &mirror{Mirror: m, of: f, desc: prometheus.NewDesc(m.Name, m.Help, []string{m.Label}, nil)})
 }
 
-// mirror is the library's side of Mirrored.
+// mirror is the Prometheus collector for a Mirror.
 type mirror struct {
 	Mirror
 	of   *HistogramFamily
 	desc *prometheus.Desc
 
 	mu     sync.Mutex // guards what follows
-	before reading    // what quantiles are counted from: at least mirrorWindow old, once there is such a thing
-	latest reading    // will be before
+	before reading    // baseline for quantiles; at least mirrorWindow old once set
+	latest reading    // the next baseline
 }
 
-// mirrorWindow is the shortest time that quantiles speak of, and half the longest while scrapes are frequent.
+// mirrorWindow is the minimum period that quantiles cover. With frequent scrapes, the maximum is twice as long.
 const mirrorWindow = time.Minute
 
-// reading is what the buckets held at a time, by label.
+// reading is a snapshot of the bucket counts, by label value.
 type reading struct {
 	at      time.Time
 	buckets map[string][]uint64
@@ -89,14 +90,14 @@ func (m *mirror) Collect(to chan<- prometheus.Metric) {
 	m.keep(now)
 }
 
-// turn returns the reading from which to count.
+// baseline returns the reading from which quantiles are counted.
 func (m *mirror) turn() reading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.before
 }
 
-// keep notes a reading. When the latest one that was kept is old enough it becomes the one to count from.
+// keep records a reading. When the latest recorded reading is old enough, it becomes the baseline.
 func (m *mirror) keep(now reading) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -105,7 +106,7 @@ func (m *mirror) keep(now reading) {
 	}
 }
 
-// read reads the histograms by the value of their one label.
+// read returns the histograms by the value of their single label.
 func (f *HistogramFamily) read() map[string]*dto.Histogram {
 	const some = 64
 	all := make(chan prometheus.Metric, some)
@@ -123,7 +124,7 @@ func (f *HistogramFamily) read() map[string]*dto.Histogram {
 	return found
 }
 
-// since subtracts an earlier reading, which may have nothing.
+// since subtracts an earlier reading, which may be empty.
 func since(now, before []uint64) []uint64 {
 	recent := slices.Clone(now)
 	for i := range before {
@@ -132,8 +133,8 @@ func since(now, before []uint64) []uint64 {
 	return recent
 }
 
-// quantile estimates as Prometheus does: evenly within a bucket, and the highest bound beyond it. counts are cumulative and
-// end with the number of all. NaN if nothing was counted.
+// quantile estimates a quantile as Prometheus does: by linear interpolation within a bucket, capped at the highest
+// bound. counts are cumulative and end with the total. It returns NaN if there are no observations.
 func quantile(q float64, bounds []float64, counts []uint64) float64 {
 	all := counts[len(counts)-1]
 	if all == 0 {
@@ -149,5 +150,5 @@ func quantile(q float64, bounds []float64, counts []uint64) float64 {
 	return low
 }
 
-// Lower spells labels in lower case.
+// Lower converts a label value to lower case.
 func Lower(value string) string { return strings.ToLower(value) }

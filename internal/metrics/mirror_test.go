@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestQuantilesForget: what was slow some minutes ago is in the sum, and not in the quantiles any more.
+// TestQuantilesUseRecentWindow checks that old observations remain in the sum but leave the quantiles.
 func TestQuantilesForget(t *testing.T) {
 	r, now := New(), time.Unix(1000, 0)
 	f := r.Histograms("duolog_test_seconds", "Time.", []float64{.001, .01, .1, 1}, "api")

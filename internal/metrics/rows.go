@@ -14,20 +14,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Family is a metric whose rows are read at the moment of a scrape, for facts that somebody keeps anyway and that come and
-// go with topics and groups. There may be very many: they are written one by one, and none is kept.
+// Family is a metric whose series (rows) are read at scrape time from existing state, such as that of topics and
+// groups. There may be very many rows, so they are streamed and not stored.
 type Family struct {
 	Name, Help string
 	Labels     []string
-	Counts     bool // a counter, else a gauge
+	Counts     bool // a counter if set, otherwise a gauge
 }
 
-// Show writes a row of a family; the values stand in the order of its labels. Values may be names that anybody has chosen. Of rows
-// that look alike the first is shown. All rows of a family come one after the other: the format asks for it.
+// Show writes one row of a family, with the values in the order of its labels. Values may be untrusted names. Of rows
+// with identical escaped labels, only the first is written. The text format requires all rows of a family to be
+// consecutive.
 type Show func(f *Family, value float64, labels ...string)
 
-// Rows has read called at every scrape to show the rows of some families, which nobody else shows. read must be safe for concurrent use, and
-// bound what it shows.
+// Rows registers read to write, at every scrape, the rows of families that no other source writes. read must be safe
+// for concurrent use and must bound its output.
 func (r *Registry) Rows(read func(show Show)) {
 	if r == nil {
 		return
@@ -37,25 +38,25 @@ func (r *Registry) Rows(read func(show Show)) {
 	r.rows.read = append(r.rows.read, read)
 }
 
-// readers are who shows rows at a scrape.
+// readers holds the functions registered by Rows.
 type readers struct {
 	mu   sync.Mutex
 	read []func(Show) // guarded by mu
 }
 
-// Handler serves the registry in the text format that Prometheus reads. A row that can't be shown costs that row, not the page.
+// Handler serves the registry in the Prometheus text format. An invalid row is dropped without failing the scrape.
 func (r *Registry) Handler() http.Handler {
 	library := promhttp.HandlerFor(r.prometheus, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, DisableCompression: true})
 	return http.HandlerFunc(func(w http.ResponseWriter, asked *http.Request) {
 		out := io.Writer(w)
 		if acceptsGzip(asked) {
 			w.Header().Set("Content-Encoding", "gzip")
-			packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // there is such a level
-			defer func() { _ = packed.Close() }()               // who scrapes has gone
+			packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+			defer func() { _ = packed.Close() }()               // an error means the scraper is gone
 			out = packed
 		}
 		plain := asked.Clone(asked.Context())
-		plain.Header = http.Header{} // rows follow in the text format, whatever else the library knows
+		plain.Header = http.Header{} // force the text format, in which the rows are appended
 		library.ServeHTTP(&body{w, out}, plain)
 		p := &page{out: bufio.NewWriterSize(out, pageBuffer), only: asked.URL.Query()["name[]"]}
 		r.rows.mu.Lock()
@@ -64,20 +65,20 @@ func (r *Registry) Handler() http.Handler {
 		for _, show := range read {
 			show(p.row)
 		}
-		_ = p.out.Flush() // who scrapes has gone
+		_ = p.out.Flush() // an error means the scraper is gone
 	})
 }
 
 func acceptsGzip(r *http.Request) bool {
 	for _, encoding := range strings.Split(r.Header.Get("Accept-Encoding"), ",") {
 		if name, quality, _ := strings.Cut(strings.ReplaceAll(encoding, " ", ""), ";"); name == "gzip" {
-			return quality == "" || strings.Trim(quality, "q=0.") != "" // q=0 refuses it
+			return quality == "" || strings.Trim(quality, "q=0.") != "" // q=0 means not acceptable
 		}
 	}
 	return false
 }
 
-// body is an answer whose bytes go by way of out.
+// body is a ResponseWriter that writes its body to out.
 type body struct {
 	http.ResponseWriter
 	out io.Writer
@@ -90,15 +91,16 @@ const pageBuffer = 64 << 10
 // page writes rows in Prometheus's text format.
 type page struct {
 	out    *bufio.Writer
-	only   []string // names of metrics; none: all
+	only   []string // metric names to include; empty means all
 	family *Family
 	hidden bool
-	order  []int // of the family's labels, by name
+	order  []int // label indexes, sorted by name
 	alike  map[string]bool
 	line   []byte
 }
 
-// altered are characters of which each label has one that is not the name itself (see label). Only rows that have some can look alike.
+// altered holds the characters of which every value changed by label contains at least one. Only rows with such values
+// can collide.
 const altered = `\#`
 
 func (p *page) row(f *Family, value float64, names ...string) {
@@ -127,7 +129,7 @@ func (p *page) row(f *Family, value float64, names ...string) {
 	}
 	line = append(strconv.AppendFloat(append(line, ' '), value, 'g', -1, 64), '\n')
 	p.line = line
-	_, _ = p.out.Write(line) // Flush tells, too
+	_, _ = p.out.Write(line) // errors surface in Flush
 }
 
 func (p *page) begin(f *Family) {
@@ -146,11 +148,11 @@ func (p *page) begin(f *Family) {
 	}
 	help := strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(f.Help)
 	for _, part := range []string{"# HELP ", f.Name, " ", help, "\n# TYPE ", f.Name, " ", kind, "\n"} {
-		_, _ = p.out.WriteString(part) // Flush tells, too
+		_, _ = p.out.WriteString(part) // errors surface in Flush
 	}
 }
 
-// escaped appends a label's value as it stands between quotes.
+// escaped appends a label value, escaped for use between quotes.
 func escaped(line []byte, value string) []byte {
 	for i := range len(value) {
 		switch c := value[i]; c {

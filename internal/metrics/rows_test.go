@@ -28,7 +28,7 @@ func TestRowsAreReadAtTheScrape(t *testing.T) {
 	}
 }
 
-// TestRowsFollowTheRequest: a page can be compressed, and have only the metrics that are named.
+// TestRowsFollowTheRequest checks gzip compression and filtering by metric name.
 func TestRowsFollowTheRequest(t *testing.T) {
 	r := New()
 	r.Counter("duolog_test_total", "Counted.").Inc()
@@ -62,14 +62,14 @@ func TestRowsFollowTheRequest(t *testing.T) {
 	}
 }
 
-// discard is a client that keeps nothing.
+// discard is a ResponseWriter that discards the body.
 type discard struct{ header http.Header }
 
 func (d discard) Header() http.Header         { return d.header }
 func (d discard) Write(p []byte) (int, error) { return len(p), nil }
 func (d discard) WriteHeader(int)             {}
 
-// TestNoRowIsKept: the memory that a page takes does not grow with its rows.
+// TestNoRowIsKept checks that a scrape's memory use does not grow with the number of rows.
 func TestNoRowIsKept(t *testing.T) {
 	const rows, each = 100_000, 64
 	r := New()

@@ -1,9 +1,9 @@
-// Package must ends a test in which something failed that the test only needs.
+// Package must fails a test on errors in its setup.
 package must
 
 import "testing"
 
-// OK ends the test if there is an error. Benchmarks call it in their loops, so it is free as long as there is none.
+// OK fails the test if err is not nil. It is cheap in the nil case, so benchmarks can call it in their loops.
 func OK(t testing.TB, err error) {
 	if err != nil {
 		t.Helper()

@@ -1,16 +1,15 @@
-// Package notify wakes goroutines that wait for something to change. What has changed they look up themselves.
+// Package notify wakes goroutines that wait for a state change. Notifications carry no data.
 package notify
 
 import "sync"
 
-// Signal wakes one goroutine, which receives from it. A notification that comes while nobody receives is kept; further ones add nothing
-// to it.
+// Signal wakes one receiving goroutine. At most one notification is buffered while no goroutine is receiving.
 type Signal chan struct{}
 
-// NewSignal makes a Signal without a notification.
+// NewSignal returns a Signal with no pending notification.
 func NewSignal() Signal { return make(Signal, 1) }
 
-// Notify never blocks.
+// Notify sends a notification. It never blocks.
 func (s Signal) Notify() {
 	select {
 	case s <- struct{}{}:
@@ -18,19 +17,19 @@ func (s Signal) Notify() {
 	}
 }
 
-// Over is a channel that is closed: what a caller who would have waited gets when nothing is to be waited for any more.
+// Closed is a closed channel, returned to callers that have nothing left to wait for.
 var Over = func() <-chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// Broadcast wakes all goroutines that wait. The zero value is ready.
+// Broadcast wakes all waiting goroutines. The zero value is ready to use.
 //
-// To miss nothing, a waiter takes Next first, then looks at what may have changed, and then waits.
+// To avoid missing a notification, a waiter calls Next first, then checks the state, and then waits.
 type Broadcast struct {
 	mu   sync.Mutex
-	next chan struct{} // guarded by mu; nil while nobody waits
+	next chan struct{} // guarded by mu; nil if there are no waiters
 }
 
 // Next returns a channel that the next call of Notify closes.
@@ -43,7 +42,7 @@ func (b *Broadcast) Next() <-chan struct{} {
 	return b.next
 }
 
-// Notify wakes all who took Next before. It never blocks.
+// Notify wakes all earlier callers of Next. It never blocks.
 func (b *Broadcast) Notify() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -25,7 +25,7 @@ func TestSignalKeepsOneNotification(t *testing.T) {
 
 func TestBroadcastWakesAllWhoWaited(t *testing.T) {
 	var b Broadcast
-	b.Notify() // nobody waits
+	b.Notify() // no waiters yet
 	first, second := b.Next(), b.Next()
 	if closed(first) || closed(second) {
 		t.Fatal("a notification from before woke a waiter")

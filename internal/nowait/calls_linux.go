@@ -10,10 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// callBytes is the most that one call moves. Nothing can take the processor from it, not even the garbage collector.
+// callBytes limits the bytes transferred by one call, because a call cannot be preempted, even by the garbage
+// collector.
 const callBytes = 1 << 20
 
-// Read is read(2) for a descriptor that does not block. It goes on after a signal.
+// Read is read(2) for a non-blocking descriptor. It retries on EINTR.
 func Read(fd uintptr, p []byte) (int, error) {
 	for {
 		n, _, errno := syscall.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(min(len(p), callBytes)))
@@ -23,8 +24,8 @@ func Read(fd uintptr, p []byte) (int, error) {
 	}
 }
 
-// ReadCached reads as much of a file from an offset on as the page cache has in one piece. The error is errors.ErrUnsupported where the system
-// can't be asked for that; any other one is left for the ordinary read to meet.
+// ReadCached reads the contiguous bytes at off that are in the page cache. The error is errors.ErrUnsupported if the
+// system lacks this feature. After any other error, the caller should fall back to an ordinary read.
 func ReadCached(fd uintptr, p []byte, off int64) (int, error) {
 	to := vector(p[:min(len(p), callBytes)])
 	high := uint64(off) >> (bits.UintSize - 1) >> 1 // the offset takes two words
@@ -32,10 +33,10 @@ func ReadCached(fd uintptr, p []byte, off int64) (int, error) {
 	return outcome(n, errno)
 }
 
-// callPieces is how many pieces one write takes.
+// callPieces is the maximum number of buffers in one write.
 const callPieces = 128
 
-// write is writev(2) for a descriptor that does not block. It takes the first pieces, or a part of them.
+// write is writev(2) for a non-blocking descriptor. It may write only a prefix of the buffers.
 func write(fd uintptr, pieces [][]byte) (int, error) {
 	var from [callPieces]syscall.Iovec
 	count, room := 0, callBytes

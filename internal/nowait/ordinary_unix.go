@@ -4,7 +4,7 @@ package nowait
 
 import "syscall"
 
-// Read is read(2) for a descriptor that does not block. It goes on after a signal.
+// Read is read(2) for a non-blocking descriptor. It retries on EINTR.
 func Read(fd uintptr, p []byte) (int, error) {
 	for {
 		n, err := syscall.Read(int(fd), p)

@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Socket returns a TCP connection that is read and written by the calls of this package, and any other as it is. Waits, deadlines and errors are
-// those of package net.
+// Socket wraps a TCP connection so that it uses this package's calls. Other connections are returned unchanged.
+// Blocking, deadlines and errors behave as in package net.
 func Socket(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -27,7 +27,7 @@ func Socket(c net.Conn) net.Conn {
 	return s
 }
 
-// WriteBuffers is pieces.WriteTo(w), which may change the list, but not the bytes.
+// WriteBuffers is pieces.WriteTo(w). It may modify the slice, but not the bytes.
 func WriteBuffers(w io.Writer, pieces net.Buffers) (int64, error) {
 	s, ok := w.(*socket)
 	if !ok {
@@ -45,16 +45,16 @@ type socket struct {
 	writing writing
 }
 
-// reading is the Read that is under way. It is no closure, which each call would have to allocate.
+// readOp is the state of the current Read. A struct avoids allocating a closure for each call.
 type reading struct {
 	sync.Mutex
-	try  func(fd uintptr) bool // read
+	try  func(fd uintptr) bool // the read method, bound once
 	into []byte
 	n    int
 	err  error
 }
 
-// read returns false if it is to be called again when there is something to read.
+// read returns false if it must be called again when the socket is readable.
 func (r *reading) read(fd uintptr) bool {
 	r.n, r.err = Read(fd, r.into)
 	return r.err != syscall.EAGAIN
@@ -79,17 +79,17 @@ func (s *socket) Read(p []byte) (int, error) {
 	return r.n, nil
 }
 
-// writing is the write that is under way.
+// writeOp is the state of the current write.
 type writing struct {
 	sync.Mutex
-	try  func(fd uintptr) bool // write
+	try  func(fd uintptr) bool // the write method, bound once
 	rest [][]byte
-	one  [1][]byte // rest, of a Write
+	one  [1][]byte // backing array of rest for Write
 	n    int64
 	err  error
 }
 
-// write returns false if it is to be called again when there is room.
+// write returns false if it must be called again when the socket is writable.
 func (w *writing) write(fd uintptr) bool {
 	for w.drop(0); len(w.rest) > 0; {
 		var n int
@@ -101,7 +101,7 @@ func (w *writing) write(fd uintptr) bool {
 	return true
 }
 
-// drop takes what was written from rest, and the empty pieces that follow it.
+// drop removes n written bytes, and any empty buffers after them, from rest.
 func (w *writing) drop(n int) {
 	w.n += int64(n)
 	for len(w.rest) > 0 && len(w.rest[0]) <= n {
@@ -121,7 +121,7 @@ func (s *socket) Write(p []byte) (int, error) {
 	return int(n), err
 }
 
-// writeAll needs the lock of writing.
+// writeAll writes all buffers. The caller must hold the lock of s.writing.
 func (s *socket) writeAll(pieces [][]byte) (int64, error) {
 	w := &s.writing
 	w.rest, w.n, w.err = pieces, 0, nil
@@ -130,9 +130,9 @@ func (s *socket) writeAll(pieces [][]byte) (int64, error) {
 	return w.n, s.failure("write", waited, w.err)
 }
 
-// failure is the error of a wait, or else that of the last call, in the words of package net.
+// failure returns the error of the wait or else of the last call, formatted as package net does.
 func (s *socket) failure(op string, waited, called error) error {
-	cause := errors.Unwrap(waited) // RawConn names the operation otherwise
+	cause := errors.Unwrap(waited) // RawConn uses a different operation name
 	switch {
 	case cause != nil:
 	case waited != nil:

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// pair connects two sockets, of which ours is wrapped.
+// pair returns two connected sockets, the first of them wrapped.
 func pair(t *testing.T, wrap func(net.Conn) net.Conn) (ours net.Conn, theirs *net.TCPConn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -32,7 +32,7 @@ func pair(t *testing.T, wrap func(net.Conn) net.Conn) (ours net.Conn, theirs *ne
 	return wrap(accepted), dialed.(*net.TCPConn)
 }
 
-// The pieces are more than one call takes, by number and by size, and more than the sockets hold.
+// The buffers exceed one call's limits in number and size, and the capacity of the socket buffers.
 func TestBytesComeBackInOrder(t *testing.T) {
 	ours, theirs := pair(t, Socket)
 	source := rand.NewChaCha8([32]byte{})
@@ -50,7 +50,7 @@ func TestBytesComeBackInOrder(t *testing.T) {
 		pieces, rest = append(pieces, rest[:n]), rest[n:]
 	}
 	go func() {
-		_, _ = io.Copy(theirs, theirs) // an error shows as bytes that are missing
+		_, _ = io.Copy(theirs, theirs) // an error shows up as missing bytes
 		_ = theirs.Close()
 	}()
 	go func() {
@@ -67,7 +67,7 @@ func TestBytesComeBackInOrder(t *testing.T) {
 	}
 }
 
-// Callers tell errors apart by their kinds, and operators by their words.
+// Errors must match those of package net in both type and text.
 func TestErrorsAreThoseOfPackageNet(t *testing.T) {
 	read := func(c net.Conn) error { _, err := c.Read(make([]byte, 1)); return err }
 	flood := func(c net.Conn) (err error) {
@@ -84,7 +84,7 @@ func TestErrorsAreThoseOfPackageNet(t *testing.T) {
 		name   string
 		before func(net.Conn, *net.TCPConn)
 		do     func(net.Conn) error
-		want   error // nil: the system's own
+		want   error // nil means a system-specific error
 	}{
 		{"read until the deadline", soon, read, os.ErrDeadlineExceeded},
 		{"write until the deadline", soon, flood, os.ErrDeadlineExceeded},

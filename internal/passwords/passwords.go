@@ -1,11 +1,13 @@
-// Package passwords encrypts passwords that have to be kept as they are, because a signature is checked by the secret that made it.
+// Package passwords encrypts passwords that must be stored recoverably, because verifying a signature requires the
+// secret that made it.
 //
 //	keys, err := passwords.Read(file)
-//	kept := keys.Seal("alice", "pencil")  // may stand in metadata and backups
-//	password, ok := keys.Open("alice", kept)
+//	sealed := keys.Seal("alice", "pencil") // safe to store in metadata and backups
+//	password, ok := keys.Open("alice", sealed)
 //
-// The keys are the operator's, and stay in a file of the nodes. The first line is the key that encrypts. Those below it are older ones, which can still
-// decrypt: so a key is replaced in two steps, a new first line on all nodes, and new passwords, before the old line goes.
+// The operator supplies the keys in a file on each node. The first line is the encryption key; later lines are older
+// keys, used only for decryption. To rotate a key, add a new first line on all nodes and set the passwords again before
+// removing the old line.
 package passwords
 
 import (
@@ -24,17 +26,17 @@ import (
 const (
 	minKeyBytes = 16
 	maxKeys     = 16
-	keyBytes    = 32 // of AES-256
+	keyBytes    = 32 // AES-256
 
-	// version stands before what is kept.
+	// version is the first byte of an encrypted password.
 	version = 1
 	purpose = "duolog: passwords of users"
 )
 
-// Keys encrypt and decrypt. The zero value does neither.
+// Keys encrypts and decrypts passwords. The zero value has no keys.
 type Keys struct{ ciphers []cipher.AEAD }
 
-// Read takes the keys of a file, one on each line.
+// Read parses a key file, with one key per line.
 func Read(text []byte) (*Keys, error) {
 	k := &Keys{}
 	for line := range bytes.Lines(text) {
@@ -43,9 +45,9 @@ func Read(text []byte) (*Keys, error) {
 		case len(line) == 0:
 			continue
 		case len(line) < minKeyBytes:
-			return nil, fmt.Errorf("a key has %d bytes, and needs %d at least", len(line), minKeyBytes)
+			return nil, fmt.Errorf("key is %d bytes long, must be at least %d", len(line), minKeyBytes)
 		case len(k.ciphers) == maxKeys:
-			return nil, fmt.Errorf("there are more than %d keys", maxKeys)
+			return nil, fmt.Errorf("more than %d keys", maxKeys)
 		}
 		derived, err := hkdf.Key(sha256.New, line, nil, purpose, keyBytes)
 		if err != nil {
@@ -62,17 +64,17 @@ func Read(text []byte) (*Keys, error) {
 		k.ciphers = append(k.ciphers, sealing)
 	}
 	if len(k.ciphers) == 0 {
-		return nil, errors.New("there is no key in it")
+		return nil, errors.New("no key in the file")
 	}
 	return k, nil
 }
 
-// Seal encrypts a user's password. Of two users nobody can tell whether they have the same.
+// Seal encrypts a user's password. Equal passwords produce different ciphertexts.
 func (k *Keys) Seal(user, password string) scram.Secret {
 	return scram.Secret(k.ciphers[0].Seal([]byte{version}, nil, []byte(password), []byte(user)))
 }
 
-// Open decrypts what is kept of a user. It is false where another key has sealed it, or for another user.
+// Open decrypts a user's password. It returns false if it was sealed with an unknown key or for another user.
 func (k *Keys) Open(user string, kept scram.Secret) (password string, ok bool) {
 	sealed, ok := strings.CutPrefix(string(kept), string([]byte{version}))
 	if !ok || k == nil {

@@ -20,7 +20,7 @@ func read(t *testing.T, lines ...string) *Keys {
 	return k
 }
 
-// TestKeptPasswords: the key that sealed one opens it, for that user alone, also when there is a newer key.
+// TestSealAndOpen checks that a password opens only with its key and for its user, including after a key rotation.
 func TestKeptPasswords(t *testing.T) {
 	old := read(t, first)
 	kept := old.Seal("alice", "pencil")

@@ -1,5 +1,5 @@
-// Package properties reads the format of java.util.Properties, in which server.properties and broker.conf are written and in which
-// RocketMQ's tools send settings.
+// Package properties parses the java.util.Properties format, used by server.properties, broker.conf and RocketMQ's
+// tools.
 package properties
 
 import (
@@ -15,11 +15,11 @@ import (
 // Property is one "key = value".
 type Property struct {
 	Key, Value string
-	Line       int // the first of its lines, from 1 on
+	Line       int // first line, starting at 1
 }
 
-// Parse reads a whole text. Key and value are parted by "=", ":" or blanks, "#" and "!" begin a comment line, a backslash at the
-// end of a line continues it, and \t \n \r \f \uXXXX are escapes.
+// Parse parses a whole text. Key and value are separated by "=", ":" or whitespace. "#" and "!" start a comment line, a
+// trailing backslash continues a line, and \t, \n, \r, \f and \uXXXX are escapes.
 func Parse(text string) ([]Property, error) {
 	var all []Property
 	lines := strings.Split(charset.Lines(text), "\n")
@@ -60,7 +60,7 @@ func continues(line string) bool {
 	return n%2 == 1
 }
 
-// keyEnd is where the key stops: at the first separator that no backslash protects.
+// keyEnd returns the index of the first unescaped separator.
 func keyEnd(line string) int {
 	for i := 0; i < len(line); i++ {
 		switch line[i] {
@@ -99,7 +99,7 @@ func unescape(s string) (string, error) {
 				return "", err
 			}
 			i += escapeBytes - 2
-			if utf16.IsSurrogate(letter) { // half of a letter, whose other half is an escape of its own
+			if utf16.IsSurrogate(letter) { // the second surrogate is a separate escape
 				if second, err := unicodeEscape(s[i+1:]); err == nil && utf16.DecodeRune(letter, second) != utf8.RuneError {
 					letter = utf16.DecodeRune(letter, second)
 					i += escapeBytes
@@ -116,14 +116,14 @@ func unescape(s string) (string, error) {
 // escapeBytes is the length of \uXXXX.
 const escapeBytes = 6
 
-// unicodeEscape reads the \uXXXX at the beginning of s.
+// unicodeEscape parses the \uXXXX at the start of s.
 func unicodeEscape(s string) (rune, error) {
 	if len(s) < escapeBytes {
-		return 0, fmt.Errorf("%q ends in an unfinished \\u escape", s)
+		return 0, fmt.Errorf("incomplete \\u escape in %q", s)
 	}
 	r, err := strconv.ParseUint(s[2:escapeBytes], 16, 16)
 	if err != nil || s[:2] != `\u` {
-		return 0, fmt.Errorf("%q holds a \\u escape that is no number", s)
+		return 0, fmt.Errorf("invalid \\u escape in %q", s)
 	}
 	return rune(r), nil
 }

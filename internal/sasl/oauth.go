@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// OAuthBearer is the mechanism by which a token comes (RFC 7628).
+// OAuthBearer is the token-based mechanism (RFC 7628).
 const OAuthBearer = "OAUTHBEARER"
 
-// Tokens says whose token one is, and until when it is good.
+// Tokens validates a token and returns its user and expiry time.
 type Tokens func(token string) (user string, ends time.Time, err error)
 
-// User checks a token, and that its user has a name which one with a password could have.
+// User validates a token and checks that its user name follows the rules for password users.
 func (check Tokens) User(token string) (user string, ends time.Time, err error) {
 	if user, ends, err = check(token); err == nil && !isName(user) {
 		return "", ends, ErrIdentity
@@ -19,11 +19,11 @@ func (check Tokens) User(token string) (user string, ends time.Time, err error) 
 	return user, ends, err
 }
 
-// BeginOAuth begins a login by OAUTHBEARER.
+// BeginOAuth starts an OAUTHBEARER exchange.
 func BeginOAuth(check Tokens) Exchange { return &oauth{check: check} }
 
-// oauth is a login of one message: whom the client wants to be, and fields of which one has the token. A client that is refused is told so in JSON,
-// and answers with one byte before the login fails.
+// oauth is an exchange of one message, with an authorization identity and key-value pairs, one of which holds the
+// token. A rejected client receives a JSON error and replies with one byte before authentication fails.
 type oauth struct {
 	check   Tokens
 	user    string
@@ -33,7 +33,7 @@ type oauth struct {
 
 func (o *oauth) User() string { return o.user }
 
-// Ends is when who has logged in has to do so again.
+// Ends returns the time at which the client must reauthenticate.
 func (o *oauth) Ends() time.Time { return o.ends }
 
 func (o *oauth) Next(message []byte) ([]byte, error) {

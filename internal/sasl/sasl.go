@@ -1,16 +1,17 @@
-// Package sasl checks logins: PLAIN (RFC 4616), SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677), and OAUTHBEARER (RFC 7628), as a server.
+// Package sasl implements the server side of PLAIN (RFC 4616), SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677),
+// and OAUTHBEARER (RFC 7628).
 //
 //	x := sasl.Begin("SCRAM-SHA-256", users)
 //	for x.User() == "" {
-//		answer, err := x.Next(<-client)
+//		response, err := x.Next(<-client)
 //		if err != nil {
-//			return err // the client is told nothing but that it failed
+//			return err // the client learns only that authentication failed
 //		}
-//		client <- answer
+//		client <- response
 //	}
 //
-// It knows nothing of connections, and the bytes of clients that it reads may be anything. Whether a user exists shows neither in its answers nor in
-// the time that they take, as long as the process lives.
+// The package does no I/O and treats client messages as untrusted. Within the lifetime of a process, neither its
+// responses nor their timing reveal whether a user exists.
 package sasl
 
 import (
@@ -25,18 +26,18 @@ import (
 	"github.com/duolog/duolog/internal/scram"
 )
 
-// Plain is the mechanism by which a password comes in clear.
+// Plain is the mechanism that sends the password in clear text.
 const Plain = "PLAIN"
 
-// Mechanisms are all that are served.
+// Mechanisms returns all supported mechanisms.
 func Mechanisms() []string {
 	return []string{scram.SHA256.String(), scram.SHA512.String(), Plain, OAuthBearer}
 }
 
-// Users finds what is kept of a user's password.
+// Users looks up a user's stored credential.
 type Users func(user string, m scram.Mechanism) (scram.Credential, bool)
 
-// Has says whether a user has a password, for any mechanism.
+// Has reports whether a user has a credential for any mechanism.
 func (u Users) Has(user string) bool {
 	_, known := u(user, scram.SHA256)
 	if !known {
@@ -45,39 +46,39 @@ func (u Users) Has(user string) bool {
 	return known
 }
 
-// Exchange is one login.
+// Exchange is one authentication attempt.
 type Exchange interface {
-	// Next takes a message of the client's and returns the answer. After an error there is no next one.
+	// Next processes a client message and returns the response. An error ends the exchange.
 	Next(message []byte) (answer []byte, err error)
-	// User is who has logged in, "" until that is so.
+	// User returns the authenticated user, or "" until authentication succeeds.
 	User() string
 }
 
-// Why a login fails. Logs may say so, and clients may not hear it.
+// Causes of authentication failure. They may be logged but must not be sent to clients.
 var (
-	ErrMessage  = errors.New("the message can't be understood")
-	ErrPassword = errors.New("there is no such user, or the password is another one")
-	ErrIdentity = errors.New("the client wants to be somebody else than who logs in")
+	ErrMessage  = errors.New("malformed SASL message")
+	ErrPassword = errors.New("invalid username or password")
+	ErrIdentity = errors.New("authorization identity differs from the authenticated user")
 )
 
-// Refusal is a reason that the client may hear, too.
+// Rejection is a failure reason that may be sent to the client.
 type Refusal string
 
 // Error returns the reason.
 func (r Refusal) Error() string { return string(r) }
 
-// Told is what a client hears of a login that has failed.
+// ClientMessage returns the error message that a client receives for a failed authentication.
 func Told(err error, mechanism string) string {
 	if refusal := Refusal(""); errors.As(err, &refusal) {
 		return string(refusal)
 	}
 	if mechanism == OAuthBearer {
-		return "the login by " + mechanism + " has failed: the token is refused"
+		return "authentication with " + mechanism + " failed: invalid token"
 	}
-	return "the login by " + mechanism + " has failed: there is no such user, or the password is another one"
+	return "authentication with " + mechanism + " failed: invalid username or password"
 }
 
-// Refuse is a login that fails with a reason, whatever the client says.
+// Reject returns an exchange that always fails with the given reason.
 func Refuse(why string) Exchange { return refused(why) }
 
 type refused string
@@ -85,7 +86,7 @@ type refused string
 func (r refused) Next([]byte) ([]byte, error) { return nil, Refusal(r) }
 func (r refused) User() string                { return "" }
 
-// Begin begins a login by a mechanism with a password, nil if there is none of this name.
+// Begin starts an exchange for a password mechanism. It returns nil if the mechanism is unknown.
 func Begin(mechanism string, users Users) Exchange {
 	switch mechanism {
 	case Plain:
@@ -99,21 +100,21 @@ func Begin(mechanism string, users Users) Exchange {
 	}
 }
 
-// maxName bounds the names of users.
+// maxName limits the length of user names.
 const maxName = 255
 
 func isName(user string) bool {
 	return user != "" && len(user) <= maxName && utf8.ValidString(user) && !strings.ContainsRune(user, 0)
 }
 
-// decoyKey makes the decoys of this process.
+// decoyKey derives this process's decoy credentials.
 var decoyKey = func() []byte {
 	key := make([]byte, sha256.Size)
 	_, _ = rand.Read(key) // it never fails
 	return key
 }()
 
-// find returns a user's credential, or one of nobody that looks as any other and fits no password.
+// find returns a user's credential or, for an unknown user, a decoy that looks real but matches no password.
 func find(users Users, user string, m scram.Mechanism) (c scram.Credential, known bool) {
 	if c, known = users(user, m); known {
 		return c, true
@@ -123,13 +124,13 @@ func find(users Users, user string, m scram.Mechanism) (c scram.Credential, know
 	return scram.New(m, salt.Sum(nil)[:saltBytes], decoyKey, scram.MinIterations), false
 }
 
-// wrong is for the log.
+// passwordError returns ErrPassword with the user name, for the log.
 func wrong(user string) error { return fmt.Errorf("%w: user %.64q", ErrPassword, user) }
 
 // saltBytes is the usual length of a salt.
 const saltBytes = 24
 
-// plain is a login by PLAIN: one message with who the client wants to be, who logs in, and the password.
+// plain is a PLAIN exchange: one message with the authorization identity, the user and the password.
 type plain struct {
 	users Users
 	user  string

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/scram"
 )
 
-// people are users, each with the password that the map has.
+// testUsers returns users with the given passwords.
 func people(t testing.TB, passwords map[string]string) Users {
 	t.Helper()
 	kept := map[string]scram.Credential{}
@@ -55,13 +55,13 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// prove answers as a client that has a password.
+// prove builds the final message of a client that knows password.
 func prove(t testing.TB, m scram.Mechanism, password, first, answer, binding string) string {
 	t.Helper()
 	return proveAs(t, m, password, first, answer, binding, "")
 }
 
-// proveAs puts something before the nonce.
+// proveAs is like prove but prepends before to the nonce.
 func proveAs(t testing.TB, m scram.Mechanism, password, first, answer, binding, before string) string {
 	t.Helper()
 	fields := strings.Split(answer, ",")
@@ -136,7 +136,7 @@ func TestScram(t *testing.T) {
 	}
 }
 
-// TestScramOfOldLibrdkafka: the client's part of the nonce comes twice, and the proof is for what was sent.
+// TestScramOfOldLibrdkafka sends the client's part of the nonce twice, with a proof over the message as sent.
 func TestScramOfOldLibrdkafka(t *testing.T) {
 	x := Begin(scram.SHA256.String(), people(t, map[string]string{"alice": "pencil"}))
 	answer, err := x.Next([]byte("n,,n=alice,r=abc"))
@@ -146,7 +146,8 @@ func TestScramOfOldLibrdkafka(t *testing.T) {
 	}
 }
 
-// TestNobodyLooksLikeAnyUser: whoever asks for a user who does not exist is told the same salt each time, and as much as of others.
+// TestUnknownUserIsIndistinguishable checks that an unknown user gets a stable salt and a response like that of a real
+// user.
 func TestNobodyLooksLikeAnyUser(t *testing.T) {
 	ask := func(user string) string {
 		answer, err := Begin(scram.SHA256.String(), people(t, nil)).Next([]byte("n,,n=" + user + ",r=abc"))
@@ -159,7 +160,7 @@ func TestNobodyLooksLikeAnyUser(t *testing.T) {
 	}
 }
 
-// FuzzLogins: no message makes it panic, and none that lacks the password lets anybody in.
+// FuzzLogins checks that no message causes a panic, and that none authenticates without the password.
 func FuzzLogins(f *testing.F) {
 	f.Add(uint8(0), []byte("\x00alice\x00pencil"), []byte(""))
 	f.Add(uint8(1), []byte("n,,n=alice,r=abc"), []byte("c=biws,r=abc,p=AAAA"))

@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/scram"
 )
 
-// scramExchange is a login by SCRAM: the client names itself, is told salt and iterations, and proves that it has the password.
+// scramExchange is a SCRAM exchange: the client sends its name, receives salt and iteration count, and proves that it
+// knows the password.
 type scramExchange struct {
 	users     Users
 	mechanism scram.Mechanism
@@ -18,9 +19,9 @@ type scramExchange struct {
 	name       string
 	known      bool
 	credential scram.Credential
-	binding    string // what the client has said of channels, which it has to repeat
-	nonce      string // the client's and ours
-	exchanged  string // what the proof signs, as far as it was said; "" before the first message
+	binding    string // the GS2 header, which the client must repeat
+	nonce      string // client nonce followed by server nonce
+	exchanged  string // the AuthMessage so far; "" before the first message
 	user       string
 }
 
@@ -36,7 +37,7 @@ func (x *scramExchange) Next(message []byte) ([]byte, error) {
 // first reads "n,[a=IDENTITY],n=NAME,r=NONCE[,extensions]".
 func (x *scramExchange) first(message string) ([]byte, error) {
 	parts := strings.SplitN(message, ",", 3)
-	if len(parts) != 3 || parts[0] != "n" && parts[0] != "y" { // "p" is for channels that the mechanism does not bind
+	if len(parts) != 3 || parts[0] != "n" && parts[0] != "y" { // "p" requests channel binding, which is unsupported
 		return nil, ErrMessage
 	}
 	fields := strings.Split(parts[2], ",")
@@ -98,19 +99,20 @@ func (x *scramExchange) sign(key scram.Secret, text []byte) []byte {
 	return mac.Sum(nil)
 }
 
-// isRepeated says that a field has the nonce of the answer. librdkafka before 2.6.1 puts its own part before it once more, which Kafka took until 3.9.
-// The end of the nonce is ours and new, so no message of an earlier exchange passes.
+// isRepeated reports whether a field repeats the server's nonce. librdkafka before 2.6.1 prepends its own part again,
+// which Kafka accepted until 3.9. The nonce ends with a fresh server part, so messages of an earlier exchange cannot be
+// replayed.
 func isRepeated(field, nonce string) bool {
 	return strings.HasPrefix(field, "r=") && strings.HasSuffix(field[len("r="):], nonce)
 }
 
-// unescape reads a name, in which "=2C" stands for a comma and "=3D" for "=".
+// unescape decodes a name, in which "=2C" stands for a comma and "=3D" for "=".
 func unescape(name string) (string, bool) {
 	plain := strings.NewReplacer("=2C", ",", "=3D", "=").Replace(name)
 	return plain, strings.Count(name, "=") == strings.Count(name, "=2C")+strings.Count(name, "=3D")
 }
 
-// isNonce takes the printable letters of ASCII, and not too many of them.
+// isNonce reports whether nonce is printable ASCII of bounded length.
 func isNonce(nonce string) bool {
 	const most = 1024
 	return nonce != "" && len(nonce) <= most && !strings.ContainsFunc(nonce, func(r rune) bool { return r < 0x21 || r > 0x7e })

@@ -1,10 +1,11 @@
-// Package scram has what a server keeps of a password for SCRAM (RFC 5802, RFC 7677): enough to check a login, and too little to log in.
+// Package scram holds server-side SCRAM credentials (RFC 5802, RFC 7677), which can verify a password but cannot be
+// used to authenticate.
 //
 //	salted, err := scram.Salted(scram.SHA256, password, salt, 4096)
 //	c := scram.New(scram.SHA256, salt, salted, 4096)
 //	c.Matches(password) // true
 //
-// What it keeps is a Secret, which no log line, dump or JSON shows.
+// The stored values have type Secret, which is hidden in logs, dumps and JSON.
 package scram
 
 import (
@@ -16,22 +17,22 @@ import (
 	"hash"
 )
 
-// Mechanism is a kind of SCRAM, by Kafka's number (ScramMechanism). The numbers stand in records.
+// Mechanism is a SCRAM mechanism, numbered as in Kafka's ScramMechanism. The numbers are persisted.
 type Mechanism uint8
 
-// The mechanisms.
+// Supported mechanisms.
 const (
 	SHA256 Mechanism = 1
 	SHA512 Mechanism = 2
 )
 
-// How often a password is hashed, as Kafka allows it.
+// The range of iteration counts that Kafka allows.
 const (
 	MinIterations = 4096
 	MaxIterations = 16384
 )
 
-// String is the name by which clients ask for the mechanism.
+// String returns the SASL name of the mechanism.
 func (m Mechanism) String() string {
 	switch m {
 	case SHA256:
@@ -43,7 +44,7 @@ func (m Mechanism) String() string {
 	}
 }
 
-// Hash is the mechanism's hash function, nil if there is no such mechanism.
+// Hash returns the mechanism's hash function, or nil if the mechanism is unknown.
 func (m Mechanism) Hash() func() hash.Hash {
 	switch m {
 	case SHA256:
@@ -55,7 +56,7 @@ func (m Mechanism) Hash() func() hash.Hash {
 	}
 }
 
-// KeyBytes is the length of the mechanism's keys, 0 if there is no such mechanism.
+// KeyBytes returns the length of the mechanism's keys, or 0 if the mechanism is unknown.
 func (m Mechanism) KeyBytes() int {
 	if h := m.Hash(); h != nil {
 		return h().Size()
@@ -63,30 +64,30 @@ func (m Mechanism) KeyBytes() int {
 	return 0
 }
 
-// Secret is bytes that are never shown. Whoever needs them converts them.
+// Secret holds bytes that are never printed. Convert it explicitly to access them.
 type Secret string
 
 const hidden = "[hidden]"
 
-// String hides the bytes, also in structs that are printed.
+// String hides the bytes, including in printed structs.
 func (Secret) String() string { return hidden }
 
-// GoString does so for %#v.
+// GoString hides the bytes from %#v.
 func (Secret) GoString() string { return hidden }
 
-// MarshalText does so for JSON.
+// MarshalText hides the bytes from JSON.
 func (Secret) MarshalText() ([]byte, error) { return []byte(hidden), nil }
 
-// Credential is what is kept of a password.
+// Credential is the stored form of a password.
 type Credential struct {
 	Mechanism  Mechanism
 	Iterations int32
 	Salt       Secret
-	StoredKey  Secret // the hash of the key with which a client proves that it has the password
-	ServerKey  Secret // with which the server proves that it has this credential
+	StoredKey  Secret // hash of the client key, which verifies the client's proof
+	ServerKey  Secret // proves to the client that the server has this credential
 }
 
-// New makes a credential of a salted password, which is what clients send to set one.
+// New derives a credential from a salted password, the form in which clients set passwords.
 func New(m Mechanism, salt, salted []byte, iterations int32) Credential {
 	h := m.Hash()
 	stored := h()
@@ -102,7 +103,8 @@ func Salted(m Mechanism, password string, salt []byte, iterations int32) ([]byte
 	return pbkdf2.Key(m.Hash(), password, salt, int(iterations), m.KeyBytes())
 }
 
-// Matches says whether the credential is that of a password, for logins that send it in clear. It takes milliseconds of processor time.
+// Matches reports whether password matches the credential, for mechanisms that send it in clear text. It takes
+// milliseconds of CPU time.
 func (c Credential) Matches(password string) bool {
 	if c.Mechanism.Hash() == nil {
 		return false

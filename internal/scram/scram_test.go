@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestExamplesOfTheStandard checks the proofs of the exchanges that RFC 7677 shows, and that are known of SHA-512.
+// TestRFCExamples checks the proofs of the example exchange in RFC 7677 and of known SHA-512 exchanges.
 func TestExamplesOfTheStandard(t *testing.T) {
 	decode := func(s string) []byte {
 		b, err := base64.StdEncoding.DecodeString(s)

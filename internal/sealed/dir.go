@@ -12,32 +12,32 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// ErrClosed says that the directory is in use no more: another one took its place, or the log ended.
+// ErrClosed means that the directory was replaced by another one, or that the log was closed.
 var ErrClosed = errors.New("the log's files are closed")
 
-// Config says which directory to open. Reach, Sync and Suspect may be nil.
+// Config configures a Dir. Reach, Sync and Suspect may be nil.
 type Config struct {
 	FS  vfs.FS
-	Dir string // made by the first Create
+	Dir string // created by the first Create
 	UID [16]byte
-	// Reach returns when the log's newest checkpoint has an entry. A copy of the log has its newest checkpoint and all files, so what a file
-	// was made of must be in that.
+	// Reach blocks until the log's newest checkpoint covers an entry. A copy of the log consists of that checkpoint and
+	// all files, so the checkpoint must include the entries from which a file was built.
 	Reach func(entry uint64) error
-	// Sync makes the log durable. What says that a file is needed no more must not be lost after the file.
+	// Sync makes the log durable. The entry that makes a file obsolete must be durable before the file is deleted.
 	Sync func() error
-	// Suspect is told of every file that cannot be read or fails a checksum. The reader gets the error that it returns.
+	// Suspect is called for every file that cannot be read or fails a checksum. Its result is returned to the reader.
 	Suspect func(file string, cause error) error
 }
 
-// Dir is a directory of sealed files. Its methods may be called from any goroutine.
+// Dir is a directory of sealed files. It is safe for concurrent use.
 type Dir struct {
 	cfg Config
 
-	mu     sync.Mutex // guards what follows; held over a rename, so that Pin sees a file or does not
+	mu     sync.Mutex // guards the fields below; held during a rename, so that Pin is atomic
 	names  map[string]bool
 	next   uint64
 	pins   int
-	doomed []string // removed, but pinned at that time
+	doomed []string // removed while pinned; not yet deleted
 	closed bool
 }
 
@@ -50,7 +50,7 @@ func fileName(number uint64, sum uint32) string {
 	return fmt.Sprintf("%016x-%08x%s", number, sum, suffix)
 }
 
-// parseName reads a file's name. Others are none of a Dir's.
+// parseName parses a sealed file's name. ok is false for other files.
 func parseName(name string) (number uint64, sum uint32, ok bool) {
 	if _, err := fmt.Sscanf(name, "%16x-%8x"+suffix, &number, &sum); err != nil {
 		return 0, 0, false
@@ -58,7 +58,7 @@ func parseName(name string) (number uint64, sum uint32, ok bool) {
 	return number, sum, name == fileName(number, sum)
 }
 
-// List names the files in a directory, oldest first. A directory that is missing has none.
+// List returns the sealed files in a directory, oldest first. A missing directory has none.
 func List(fs vfs.FS, dir string) ([]string, error) {
 	names, err := fs.List(dir)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -67,7 +67,7 @@ func List(fs vfs.FS, dir string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { _, _, ok := parseName(name); return !ok }), err
 }
 
-// Open lists the files in a directory and reads none. What an interrupted writer left is removed.
+// Open lists the files in a directory without reading them, and removes the leftovers of an interrupted writer.
 func Open(cfg Config) (*Dir, error) {
 	d := &Dir{cfg: cfg, names: map[string]bool{}, next: 1}
 	names, err := cfg.FS.List(cfg.Dir)
@@ -89,27 +89,27 @@ func Open(cfg Config) (*Dir, error) {
 	return d, nil
 }
 
-// Close refuses further changes. Files that are open can still be read.
+// Close rejects further changes. Open files can still be read.
 func (d *Dir) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.closed = true
 }
 
-// Names lists the files that count, oldest first.
+// Names lists the live files, oldest first.
 func (d *Dir) Names() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Sorted(maps.Keys(d.names))
 }
 
-// Path is where a file lies.
+// Path returns the path of a file.
 func (d *Dir) Path(name string) string { return path.Join(d.cfg.Dir, name) }
 
-// UID is that of the log.
+// UID returns the log's uid.
 func (d *Dir) UID() [16]byte { return d.cfg.UID }
 
-// Remove removes files, or has them go as soon as nobody copies them.
+// Remove deletes files. While the directory is pinned, deletion is deferred.
 func (d *Dir) Remove(names ...string) error {
 	if len(names) == 0 {
 		return nil
@@ -133,14 +133,15 @@ func (d *Dir) Remove(names ...string) error {
 	return d.sweep()
 }
 
-// Sweep removes what was pinned when it was removed.
+// Sweep deletes the files whose deletion was deferred by a pin.
 func (d *Dir) Sweep() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.sweep()
 }
 
-// sweep removes the oldest first: were a newer one to go without an older one that it replaced, that would count again. The caller holds mu.
+// sweep deletes the oldest files first: if a newer file were deleted before an older one that it superseded, the older
+// one would become live again. The caller holds mu.
 func (d *Dir) sweep() error {
 	if len(d.doomed) == 0 || d.pins > 0 || d.closed {
 		return nil
@@ -155,7 +156,7 @@ func (d *Dir) sweep() error {
 	return d.cfg.FS.SyncDir(d.cfg.Dir)
 }
 
-// Pin keeps the files that count now until release, for copying them.
+// Pin returns the live files and prevents their deletion until release, so that they can be copied.
 func (d *Dir) Pin() (names []string, release func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,10 +9,10 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Handle is a file that is open for reading. Any number of goroutines may use it until it is released.
+// Handle is a file that is open for reading. It is safe for concurrent use until it is released.
 type Handle struct {
 	*Content
-	Seed    uint32 // for checksums of the owner's
+	Seed    uint32 // seed for the owner's checksums
 	Summary []byte // one row for each page
 	in      vfs.File
 	streams streams
@@ -32,15 +32,15 @@ func (c *Content) open(in vfs.File) (*Handle, error) {
 	}
 	h.Summary = b[:len(b)-4]
 	if le.Uint32(b[len(b)-4:]) != crc32c.Update(h.Seed, h.Summary) {
-		return nil, c.Damaged("the summary of its table does not match its checksum")
+		return nil, c.Damaged("table summary checksum mismatch")
 	}
 	return h, nil
 }
 
-// Read fills b with what lies at a place. A file that ends before is damaged.
+// Read fills b from offset at. A file that is too short is reported as corrupt.
 func (h *Handle) Read(b []byte, at int64) error { return h.report(readFull(h.in, h.path, b, at)) }
 
-// streams are places at which readers of a file are expected to go on, with what was read for them already.
+// streams tracks sequential readers of a file: their expected next offsets and read-ahead buffers.
 type streams struct {
 	mu   sync.Mutex
 	all  [4]stream
@@ -49,18 +49,18 @@ type streams struct {
 
 type stream struct {
 	next, from int64
-	ahead      []byte // from on
+	ahead      []byte // the bytes starting at from
 	used       uint64
 }
 
 const (
-	// aheadBytes are read together for who reads on.
+	// aheadBytes is the read-ahead size for sequential readers.
 	aheadBytes = 64 << 10
-	// aheadGap is how much he may pass over.
+	// aheadGap is the largest gap that still counts as sequential.
 	aheadGap = 4 << 10
 )
 
-// ReadOn is Read for those who most often read what lies behind what they have read before.
+// ReadSequential is Read with read-ahead, for mostly sequential access.
 func (h *Handle) ReadOn(b []byte, at int64) error {
 	if len(b) >= aheadBytes {
 		return h.Read(b, at)
@@ -86,7 +86,8 @@ func (h *Handle) ReadOn(b []byte, at int64) error {
 	return nil
 }
 
-// find fills b if a stream has it. Otherwise it says which one is to have it, and whether that is expected to go on there.
+// find fills b if a stream has buffered it. Otherwise it returns the stream to use and whether the read continues that
+// stream.
 func (s *streams) find(b []byte, at int64) (i int, there, follows bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,23 +116,23 @@ func (h *Handle) Page(number int64) ([]byte, error) {
 		return nil, err
 	}
 	if le.Uint32(b[pageBytes-4:]) != pageSum(h.Seed, number, b) {
-		return nil, h.Damaged("page %d of its table does not match its checksum", number)
+		return nil, h.Damaged("checksum mismatch in table page %d", number)
 	}
 	return b[:min(h.PerPage(), h.Rows-number*h.PerPage())*int64(h.RowBytes)], nil
 }
 
-// OpenFile opens a file of an owner on its own.
+// OpenFile opens a single file without a Dir.
 func OpenFile(fs vfs.FS, file string, uid [16]byte, magic string) (h *Handle, closeFile func(), err error) {
 	in, err := fs.Open(file)
 	if err != nil {
 		return nil, nil, err
 	}
-	closeFile = func() { _ = in.Close() } // it was only read
+	closeFile = func() { _ = in.Close() } // read-only
 	c, err := readContent(in, file, uid, magic)
 	if err == nil {
 		begin := make([]byte, MagicBytes)
 		if err = readFull(in, file, begin, 0); err == nil && string(begin) != magic {
-			err = c.Damaged("it does not begin like one of its kind")
+			err = c.Damaged("invalid magic at the start")
 		}
 	}
 	if err == nil {
@@ -144,7 +145,7 @@ func OpenFile(fs vfs.FS, file string, uid [16]byte, magic string) (h *Handle, cl
 	return h, closeFile, nil
 }
 
-// Handles keeps a bounded number of files open that nobody reads.
+// Handles is a cache of open files with a bounded number of idle ones.
 type Handles struct {
 	dir  *Dir
 	most int
@@ -155,12 +156,12 @@ type Handles struct {
 	closed bool
 }
 
-// Handles makes a set of open files.
+// Handles returns a new cache of open files.
 func (d *Dir) Handles(most int) *Handles {
 	return &Handles{dir: d, most: most, open: map[string]*Handle{}}
 }
 
-// Acquire opens a file for reading, until Release. The error of one that was removed wraps vfs.ErrNotExist.
+// Acquire opens a file for reading until Release. If the file was removed, the error wraps vfs.ErrNotExist.
 func (s *Handles) Acquire(c *Content) (*Handle, error) {
 	h, err := s.idle(c)
 	if h != nil || err != nil {
@@ -171,12 +172,12 @@ func (s *Handles) Acquire(c *Content) (*Handle, error) {
 		return nil, c.report(err)
 	}
 	if h, err = c.open(in); err != nil {
-		_ = in.Close() // the first error counts
+		_ = in.Close() // the first error takes precedence
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.open[c.Name] != nil { // for this reader alone
+	if s.closed || s.open[c.Name] != nil { // not cached; private to this reader
 		h.forgotten = true
 	} else {
 		s.evict()
@@ -199,23 +200,23 @@ func (s *Handles) idle(c *Content) (*Handle, error) {
 	return h, nil
 }
 
-// use notes a reader. The caller holds mu.
+// use registers a reader. The caller holds mu.
 func (s *Handles) use(h *Handle) {
 	s.tick++
 	h.used = s.tick
 	h.users++
 }
 
-// Release ends what Acquire began.
+// Release releases a handle returned by Acquire.
 func (s *Handles) Release(h *Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if h.users--; h.users == 0 && h.forgotten {
-		_ = h.in.Close() // it was only read
+		_ = h.in.Close() // read-only
 	}
 }
 
-// Forget closes files as soon as nobody reads them.
+// Forget removes files from the cache and closes each when its last reader releases it.
 func (s *Handles) Forget(names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -228,7 +229,7 @@ func (s *Handles) forget(name string) {
 	if h := s.open[name]; h != nil {
 		delete(s.open, name)
 		if h.forgotten = true; h.users == 0 {
-			_ = h.in.Close() // it was only read
+			_ = h.in.Close() // read-only
 		}
 	}
 }

@@ -7,14 +7,15 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Seed returns what the checksums in a file start from. It follows from the name, so it is known of a damaged file.
+// Seed returns the initial value of a file's checksums. It is derived from the name, so it is known even for a corrupt
+// file.
 func Seed(file string, uid [16]byte) uint32 {
 	number, _, _ := parseName(path.Base(file))
 	return seed(uid, number)
 }
 
-// Rewrite stages a replacement of a damaged file. Write must make exactly one file in the directory that it is given.
-// That file gets the old one's number, so it supersedes the same files.
+// Rewrite stages a replacement for a corrupt file. write must create exactly one file in the given directory. That file
+// gets the old one's number, so it supersedes the same files.
 func Rewrite(fs *vfs.Staged, file string, uid [16]byte, write func(*Dir) error) error {
 	memory := vfs.NewMemory()
 	d, err := Open(Config{FS: memory, Dir: "rewritten", UID: uid})
@@ -27,7 +28,7 @@ func Rewrite(fs *vfs.Staged, file string, uid [16]byte, write func(*Dir) error) 
 	}
 	names := d.Names()
 	if len(names) != 1 {
-		return damaged(file, "it was rewritten as %d files", len(names))
+		return damaged(file, "rewrite produced %d files", len(names))
 	}
 	data, err := vfs.ReadFile(memory, d.Path(names[0]), math.MaxUint32)
 	if err != nil {
@@ -36,7 +37,7 @@ func Rewrite(fs *vfs.Staged, file string, uid [16]byte, write func(*Dir) error) 
 	return fs.StageReplace(file, path.Join(path.Dir(file), names[0]), data)
 }
 
-// IntactPage returns the rows of a page of the table from the bytes of the whole file, or nil if the page is damaged.
+// IntactPage returns the rows of a table page from the bytes of the whole file, or nil if the page is corrupt.
 func (c *Content) IntactPage(data []byte, number int64) []byte {
 	page := data[c.Body+number*pageBytes:][:pageBytes]
 	if le.Uint32(page[pageBytes-4:]) != pageSum(seed(c.uid, c.Number), number, page) {

@@ -17,7 +17,7 @@ func open(fs vfs.FS) (*Dir, error) { return Open(Config{FS: fs, Dir: "files", UI
 
 const testMagic = "TESTTEST"
 
-// put makes a file with a text as its note.
+// put creates a file with text as its note.
 func put(d *Dir, text string) (string, error) {
 	w, err := d.Create(testMagic)
 	if err != nil {
@@ -30,7 +30,7 @@ func put(d *Dir, text string) (string, error) {
 	return c.Name, nil
 }
 
-// contents are the texts of the files that count, each verified.
+// contents verifies the live files and returns their notes.
 func contents(t *testing.T, fs vfs.FS, d *Dir) (all []string) {
 	t.Helper()
 	for _, name := range d.Names() {
@@ -41,12 +41,12 @@ func contents(t *testing.T, fs vfs.FS, d *Dir) (all []string) {
 	return all
 }
 
-// TestPowerLoss fails every operation of writing files and removing the first: whatever was told to be there is there and whole, and what was
-// told to be gone stays gone.
+// TestPowerLoss fails each operation in turn while writing files and removing the first. Files reported as written must
+// be intact, and files reported as removed must stay removed.
 func TestPowerLoss(t *testing.T) {
 	for trial := range (vfs.Plan{Seed: 1, After: true}).Trials() {
 		var have []string
-		doubt := "" // what the operation that failed was about
+		doubt := "" // the file affected by the failed operation
 		d, err := open(trial.FS)
 		first := ""
 		for i := 0; i < 3 && err == nil; i++ {
@@ -83,7 +83,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// TestPinned: what is copied stays until it is released, and goes then.
+// TestPinned checks that a pinned file is deleted only after release.
 func TestPinned(t *testing.T) {
 	fs := vfs.NewMemory()
 	d, err := open(fs)
@@ -116,7 +116,7 @@ func TestPinned(t *testing.T) {
 	}
 }
 
-// TestCheck flips bits, and gives files other names: each is found.
+// TestCheck checks that flipped bits and renamed files are detected.
 func TestCheck(t *testing.T) {
 	fs := vfs.NewFault(1)
 	d, err := open(fs)
@@ -141,7 +141,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestTable writes files of many sizes, with tables of many lengths, and reads them back; the log refuses the last one.
+// TestTable writes files and tables of many sizes and reads them back. For the last file, Reach fails.
 func TestTable(t *testing.T) {
 	fs := vfs.NewMemory()
 	refusal := errors.New("no checkpoint")
@@ -193,7 +193,7 @@ func TestTable(t *testing.T) {
 		if err := h.Read(got, 0); err != nil || !slices.Equal(got, body) {
 			t.Errorf("the body is another one: %v", err)
 		}
-		for next := int64(0); next < int64(len(body)); { // in order, with gaps, and here and there
+		for next := int64(0); next < int64(len(body)); { // sequential reads, reads with gaps, and random reads
 			at, n := next, r.Int64N(int64(len(body))/50+2)
 			if r.IntN(3) == 0 {
 				at = r.Int64N(int64(len(body)))

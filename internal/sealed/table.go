@@ -11,27 +11,27 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Behind the bytes that its owner wrote, a file has a table: rows of one size in pages, the summary, which has one row for each page, the
-// owner's note, and a tail. Only note and tail are read at start, the summary when the file is opened for reading, and then the page that is
-// wanted. Each part has a checksum that goes on from seed.
+// The owner's bytes are followed by a table: fixed-size rows in pages, a summary with one row per page, the owner's
+// note, and a tail. Only the note and the tail are read at startup, the summary when the file is opened, and pages on
+// demand. Each part has a checksum initialized with seed.
 const (
 	pageBytes    = 4096
 	tailBytes    = 64
 	tableVersion = 1
-	// MagicBytes is the length of what a file begins and ends with: it names the owner.
+	// MagicBytes is the length of the magic at the start and end of a file, which identifies the owner.
 	MagicBytes = 8
 )
 
 var le = binary.LittleEndian
 
-// Content is what a file says of itself.
+// Content is the metadata from a file's tail.
 type Content struct {
 	Name   string
 	Number uint64
 	Bytes  int64
-	Body   int64 // where the owner's bytes end; they begin behind the magic
+	Body   int64 // end of the owner's bytes, which start after the magic
 	Rows   int64
-	// RowBytes is the size of each. Note is the owner's.
+	// RowBytes is the size of a row. Note is opaque data of the owner.
 	RowBytes int
 	Note     []byte
 
@@ -44,12 +44,12 @@ func damaged(file, format string, args ...any) error {
 	return fmt.Errorf("%w: %s: %s", ErrDamaged, file, fmt.Sprintf(format, args...))
 }
 
-// Damaged is an error that says what is wrong in a file's body.
+// Corrupt reports and returns a corruption error for the file.
 func (c *Content) Damaged(format string, args ...any) error {
 	return c.report(damaged(c.path, format, args...))
 }
 
-// report passes on the result of a read, and tells Config.Suspect of a failure.
+// report passes a read error to Config.Suspect and returns the result.
 func (c *Content) report(err error) error {
 	if err == nil || c.suspect == nil {
 		return err
@@ -57,17 +57,17 @@ func (c *Content) report(err error) error {
 	return c.suspect(c.path, err)
 }
 
-// PerPage is how many rows a page has.
+// PerPage returns the number of rows per page.
 func (c *Content) PerPage() int64 { return int64((pageBytes - 4) / c.RowBytes) }
 
-// Pages is how many pages the table has.
+// Pages returns the number of pages in the table.
 func (c *Content) Pages() int64 { return (c.Rows + c.PerPage() - 1) / c.PerPage() }
 
 func (c *Content) summary() int64 { return c.Body + c.Pages()*pageBytes }
 
 func (c *Content) note() int64 { return c.summary() + c.Pages()*int64(c.RowBytes) + 4 }
 
-// tail writes the file's last bytes; their checksum covers the note, too.
+// tail encodes the file's last bytes. Their checksum also covers the note.
 func (c *Content) tail(magic string, seed uint32) []byte {
 	b := make([]byte, tailBytes)
 	le.PutUint64(b, uint64(c.Body))
@@ -86,9 +86,9 @@ func pageSum(seed uint32, number int64, page []byte) uint32 {
 	return crc32c.Update(crc32c.Update(seed, le.AppendUint64(nil, uint64(number))), page[:pageBytes-4])
 }
 
-// SealTable writes the table, which has whole rows, one behind the other, and has the file count, in which entry is the newest one of the log
-// that it was made of. After an error the file is gone, unless that was one of the directory: then it may be there after a restart. Fold adds a row to the summary of its page, which
-// begins as the page's first row.
+// SealTable appends the table, given as concatenated rows, and makes the file live. entry is the newest log entry from
+// which the file was built. fold merges a row into its page's summary, which starts as the page's first row. After an
+// error the file is removed, except that after a directory sync error it may exist after a restart.
 func (w *Writer) SealTable(rowBytes int, rows []byte, fold func(summary, row []byte), note []byte, entry uint64) (*Content, error) {
 	c := &Content{Number: w.number, Body: w.Bytes(), Rows: int64(len(rows) / rowBytes), Note: note, uid: w.dir.cfg.UID, RowBytes: rowBytes}
 	seed := seed(c.uid, c.Number)
@@ -99,7 +99,7 @@ func (w *Writer) SealTable(rowBytes int, rows []byte, fold func(summary, row []b
 		rows = rows[len(part):]
 		copy(page, part)
 		le.PutUint32(page[pageBytes-4:], pageSum(seed, number, page))
-		_, _ = w.Write(page) // seal tells of the first error
+		_, _ = w.Write(page) // seal returns the first error
 		at := len(summary)
 		for summary = append(summary, part[:rowBytes]...); len(part) > 0; part = part[rowBytes:] {
 			fold(summary[at:], part[:rowBytes])
@@ -115,29 +115,29 @@ func (w *Writer) SealTable(rowBytes int, rows []byte, fold func(summary, row []b
 	return c, err
 }
 
-// readFull fills b, or says that the file is cut off.
+// readFull fills b, or reports that the file is truncated.
 func readFull(f vfs.File, name string, b []byte, at int64) error {
 	n, err := f.ReadAt(b, at)
 	if n == len(b) {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return damaged(name, "it ends at byte %d", at+int64(n))
+		return damaged(name, "truncated at byte %d", at+int64(n))
 	}
 	return err
 }
 
-// ReadContent reads the end of a file of an owner, most often in one piece.
+// ReadContent reads a file's note and tail, usually in one read.
 func ReadContent(fs vfs.FS, file string, uid [16]byte, magic string) (*Content, error) {
 	in, err := fs.Open(file)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = in.Close() }() // only read
+	defer func() { _ = in.Close() }() // read-only
 	return readContent(in, file, uid, magic)
 }
 
-// Content reads the end of a file.
+// Content reads a file's note and tail.
 func (d *Dir) Content(name, magic string) (*Content, error) {
 	c, err := ReadContent(d.cfg.FS, d.Path(name), d.cfg.UID, magic)
 	if err == nil {
@@ -156,7 +156,7 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 		return nil, err
 	}
 	if len(b) < tailBytes+MagicBytes || string(b[len(b)-MagicBytes:]) != magic {
-		return nil, damaged(file, "it does not end like one of its kind")
+		return nil, damaged(file, "invalid magic at the end")
 	}
 	tail := b[len(b)-tailBytes:]
 	c := &Content{
@@ -165,10 +165,10 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 	}
 	note := int64(le.Uint32(tail[44:]))
 	if c.uid != uid {
-		return nil, damaged(file, "it belongs to another log")
+		return nil, damaged(file, "belongs to another log")
 	}
 	if c.RowBytes <= 0 || c.RowBytes > pageBytes-4 || c.Body < MagicBytes || c.Body > size || c.Rows < 0 || c.Rows > size || c.note()+note+tailBytes != size {
-		return nil, damaged(file, "it has %d bytes, its table needs others", size)
+		return nil, damaged(file, "size of %d bytes does not match the table layout", size)
 	}
 	if int64(len(b)) < note+tailBytes {
 		b = make([]byte, note+tailBytes)
@@ -178,10 +178,10 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 	}
 	b = b[int64(len(b))-note-tailBytes:]
 	if crc32c.Update(seed(uid, c.Number), b[:len(b)-12]) != le.Uint32(b[len(b)-12:]) {
-		return nil, damaged(file, "its tail does not match its checksum")
+		return nil, damaged(file, "tail checksum mismatch")
 	}
-	if v := le.Uint32(tail[48:]); v != tableVersion { // after the checksum: a flipped bit is no newer format
-		return nil, fmt.Errorf("%s: format version %d is not known", file, v)
+	if v := le.Uint32(tail[48:]); v != tableVersion { // checked after the checksum, so that a bit flip is not taken for a newer format
+		return nil, fmt.Errorf("%s: unknown format version %d", file, v)
 	}
 	c.Note = b[:note:note]
 	return c, nil

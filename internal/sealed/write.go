@@ -13,11 +13,11 @@ import (
 
 const (
 	writeBytes = 1 << 20
-	// syncBytes is how much is written between two syncs: a gigabyte that goes to the disk at once makes all wait who write to the log.
+	// syncBytes is the amount written between syncs. Flushing a gigabyte at once would stall all writers of the log.
 	syncBytes = 16 << 20
 )
 
-// Writer makes one file, from its first byte to the last. Only one goroutine may use it.
+// Writer writes one file sequentially. It is not safe for concurrent use.
 type Writer struct {
 	dir      *Dir
 	magic    string
@@ -25,17 +25,17 @@ type Writer struct {
 	file     vfs.File
 	sum      uint32
 	buf      []byte
-	at       int64 // of buf in the file
+	at       int64 // file offset of buf
 	unsynced int64
 	err      error
 }
 
-// seed starts the checksum of a file.
+// seed returns the initial checksum value for a file.
 func seed(uid [16]byte, number uint64) uint32 {
 	return crc32c.Sum(uid[:], binary.LittleEndian.AppendUint64(nil, number))
 }
 
-// Create begins a file with the magic of its owner. SealTable or Abort must follow.
+// Create starts a file with its owner's magic. SealTable or Abort must follow.
 func (d *Dir) Create(magic string) (*Writer, error) {
 	d.mu.Lock()
 	number, closed := d.next, d.closed
@@ -56,18 +56,18 @@ func (d *Dir) Create(magic string) (*Writer, error) {
 	return w, nil
 }
 
-// Seed starts the checksums of the owner's parts, so that those of other files don't pass.
+// Seed returns the initial value for the owner's checksums, so that data from other files fails verification.
 func (w *Writer) Seed() uint32 { return seed(w.dir.cfg.UID, w.number) }
 
 func (w *Writer) temp() string { return w.dir.Path(fmt.Sprintf("%016x%s", w.number, tempSuffix)) }
 
-// Number is the file's. Files that were begun later have greater ones.
+// Number returns the file's number. Later files have greater numbers.
 func (w *Writer) Number() uint64 { return w.number }
 
-// Bytes is where the next byte comes to lie.
+// Bytes returns the offset of the next byte.
 func (w *Writer) Bytes() int64 { return w.at + int64(len(w.buf)) }
 
-// Write adds to the file. An error stays: SealTable returns it, too.
+// Write appends to the file. Errors are sticky: SealTable also returns them.
 func (w *Writer) Write(b []byte) (int, error) {
 	if len(w.buf)+len(b) > writeBytes {
 		w.flush()
@@ -98,8 +98,8 @@ func (w *Writer) put(b []byte) {
 	}
 }
 
-// seal makes the file durable and has it count. Entry is the newest one of the log that it was made of. After an error the file is gone,
-// unless that was one of the directory: then it may be there after a restart.
+// seal makes the file durable and live. entry is the newest log entry from which it was built. After an error the file
+// is removed, except that after a directory sync error it may exist after a restart.
 func (w *Writer) seal(entry uint64) (name string, err error) {
 	w.flush()
 	if w.err == nil {
@@ -131,23 +131,23 @@ func (d *Dir) publish(temp, name string) error {
 	return nil
 }
 
-// Abort gives the file up.
+// Abort discards the file.
 func (w *Writer) Abort() error { return errors.Join(w.file.Close(), w.dir.cfg.FS.Remove(w.temp())) }
 
-// ErrDamaged says that a file does not hold what was written.
-var ErrDamaged = errors.New("the file is damaged")
+// ErrCorrupt means that a file's contents differ from what was written.
+var ErrDamaged = errors.New("file is corrupt")
 
-// Check reads every byte of a file and compares it with its name.
+// Check reads the whole file and verifies it against the checksum in its name.
 func Check(fs vfs.FS, file string, uid [16]byte) error {
 	number, sum, ok := parseName(path.Base(file))
 	if !ok {
-		return damaged(file, "it has no name of a sealed file")
+		return damaged(file, "not a sealed file name")
 	}
 	f, err := fs.Open(file)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	size, err := f.Size()
 	if err != nil {
 		return err
@@ -163,7 +163,7 @@ func Check(fs vfs.FS, file string, uid [16]byte) error {
 		at += int64(len(part))
 	}
 	if got != sum {
-		return damaged(file, "it does not match the checksum in its name")
+		return damaged(file, "contents do not match the checksum in the file name")
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Count writes a number with its noun: 1 topic, 2 topics.
+// Count formats a number with its noun: 1 topic, 2 topics.
 func Count(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun

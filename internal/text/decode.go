@@ -5,9 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// Decode reads s as UTF-8 the way Java does (new String(bytes, UTF_8)): each malformed sequence becomes one U+FFFD. Two
-// clients that send the same bytes so mean the same name, whichever language they are written in. Valid text is returned
-// as it is.
+// Decode decodes s as UTF-8 like Java's new String(bytes, UTF_8): each malformed sequence becomes one U+FFFD. The same
+// bytes therefore mean the same name for clients in any language. Valid text is returned unchanged.
 func Decode(s string) string {
 	if utf8.ValidString(s) {
 		return s
@@ -25,7 +24,7 @@ func Decode(s string) string {
 	return b.String()
 }
 
-// DecodeBytes is Decode for bytes, which it does not change.
+// DecodeBytes is Decode for a byte slice. It does not modify b.
 func DecodeBytes(b []byte) []byte {
 	if utf8.Valid(b) {
 		return b
@@ -33,8 +32,8 @@ func DecodeBytes(b []byte) []byte {
 	return []byte(Decode(string(b)))
 }
 
-// malformed is how many bytes at the beginning of s Java replaces by one character: those that began well, up to the first
-// that does not belong there. A surrogate, written as UTF-8 has no place for it, goes as a whole.
+// malformed returns the number of leading bytes of s that Java replaces with one character: the longest valid prefix of
+// a sequence. An encoded surrogate, which is invalid in UTF-8, is replaced as a whole.
 func malformed(s string) int {
 	length := 1
 	switch lead := s[0]; {
@@ -53,8 +52,8 @@ func malformed(s string) int {
 	return n
 }
 
-// mayFollow says whether a continuation byte can be the second one after a lead byte: others would be a character that is
-// written too long, or none that exists.
+// mayFollow reports whether a continuation byte is valid directly after a lead byte. Others would form an overlong
+// encoding or an out-of-range code point.
 func mayFollow(lead, second byte) bool {
 	switch lead {
 	case 0xe0:

@@ -1,14 +1,14 @@
-// Package text decides what a string from outside may be, and how it looks where people read it.
+// Package text decodes untrusted strings and formats them for display.
 //
-// Bytes come from clients that write other encodings than UTF-8, or none. The protocols take them as Java's clients and
-// brokers do, once, where a request is decoded:
+// Clients may send bytes that are not valid UTF-8. The protocols decode them once, during request decoding, as Java
+// clients and brokers do:
 //
-//	group = text.Decode(group) // "caf\xe9" is "caf�" from here on
+//	group = text.Decode(group) // "caf\xe9" becomes "caf�"
 //
-// So everything behind that point is valid UTF-8, and may still hold line ends, terminal escapes or 32 KiB. What a name
-// says is shown as text, never obeyed:
+// All later code sees valid UTF-8, which may still contain line breaks or terminal escapes, or be 32 KiB long. Names
+// are therefore escaped and truncated for display:
 //
-//	fmt.Fprintln(table, text.Name(group)) // a table, a sentence, a line of the log
+//	fmt.Fprintln(table, text.Name(group)) // in a table, an error message or a log line
 //
-// It knows no protocol and keeps nothing.
+// The package is stateless and protocol-independent.
 package text

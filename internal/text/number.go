@@ -2,7 +2,7 @@ package text
 
 import "strconv"
 
-// Number writes a number as people read it: 5,120,233.
+// Number formats a number with thousands separators: 5,120,233.
 func Number(n int) string {
 	text := strconv.Itoa(n)
 	first := 0

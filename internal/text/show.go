@@ -7,11 +7,12 @@ import (
 	"unicode/utf8"
 )
 
-// MaxName is how many bytes of a name are shown. Kafka's topics have up to 249; its groups and clients may have 32,767.
+// MaxName is the number of bytes of a name that are shown. Kafka topic names have up to 249; group and client ids up to
+// 32,767.
 const MaxName = 255
 
-// Printable returns s as it is if all of it can be seen, else quoted as a Go string, in which line ends, terminal escapes and
-// bytes that are no text stand as what they are.
+// Printable returns s unchanged if it needs no escaping, and otherwise as a quoted Go string, which escapes line
+// breaks, terminal escapes and invalid bytes.
 func Printable(s string) string {
 	if quoted := strconv.Quote(s); len(quoted) != len(s)+2 {
 		return quoted
@@ -19,13 +20,13 @@ func Printable(s string) string {
 	return s
 }
 
-// IsPrintable says whether all of s can be seen. Other than Printable it has nothing against quotes and backslashes.
+// IsPrintable reports whether all characters of s are printable. Unlike Printable, it accepts quotes and backslashes.
 func IsPrintable(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) })
 }
 
-// Escape writes what can't be seen as a Go string does, and leaves the rest alone. So it does for sentences, which Printable would
-// quote, but two texts may become one.
+// Escape escapes unprintable characters as in a Go string and leaves the rest unchanged. It suits messages, which
+// Printable would quote, but different inputs may produce the same output.
 func Escape(s string) string {
 	if IsPrintable(s) {
 		return s
@@ -44,7 +45,7 @@ func Escape(s string) string {
 	return b.String()
 }
 
-// Short cuts what is longer than limit, between two characters, and says how long it was.
+// Short truncates s to limit bytes at a character boundary and appends its original length.
 func Short(s string, limit int) string {
 	if len(s) <= limit {
 		return s
@@ -56,11 +57,11 @@ func Short(s string, limit int) string {
 	return fmt.Sprintf("%s… (%d bytes)", s[:end], len(s))
 }
 
-// maxSentence is how many bytes of what we say are worth reading, and well within what any answer can carry.
+// maxMessage limits the length of an error message. It is well below what any response can carry.
 const maxSentence = 2 << 10
 
-// Sentence makes a sentence fit to be shown, whatever it quotes.
+// Message truncates and escapes an error message that may quote untrusted input.
 func Sentence(s string) string { return Escape(Short(s, maxSentence)) }
 
-// Name shows a name that somebody else has chosen: printable, and no longer than MaxName.
+// Name formats an untrusted name: escaped, and truncated to MaxName.
 func Name(s string) string { return Printable(Short(s, MaxName)) }

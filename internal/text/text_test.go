@@ -6,29 +6,29 @@ import (
 	"unicode/utf8"
 )
 
-// TestDecode: the wanted texts are what new String(bytes, UTF_8) gives in Java 17.
+// TestDecode compares with the results of new String(bytes, UTF_8) in Java 17.
 func TestDecode(t *testing.T) {
 	for in, want := range map[string]string{
 		"":                         "",
 		"orders":                   "orders",
 		"日本語 😀":                    "日本語 😀",
 		"caf\xe9":                  "caf�",    // Latin-1
-		"\xd6\xd0\xb9\xfa":         "�й�",     // GBK, in which two of the bytes are a letter by chance
+		"\xd6\xd0\xb9\xfa":         "�й�",     // GBK; two of the bytes happen to be valid UTF-8
 		"\xff\xfeo\x00":            "��o\x00", // UTF-16
-		"a\xe4\xb8":                "a�",      // cut off
-		"a\xe4\xb8b":               "a�b",     // a character that ends too early
-		"\xe4b\xb8":                "�b�",     // and at once
+		"a\xe4\xb8":                "a�",      // truncated
+		"a\xe4\xb8b":               "a�b",     // a sequence that ends after two bytes
+		"\xe4b\xb8":                "�b�",     // a sequence that ends after one byte
 		"\xf0\x9f\x98x":            "�x",      // three of four bytes
 		"\xf0\x9fx":                "�x",      //
 		"\xf0x":                    "�x",      //
 		"\xed\xa0\x80":             "�",       // a surrogate
-		"\xed\xa0\xbd\xed\xb8\x80": "��",      // a pair of them, as CESU-8 has it
-		"\xc0\xaf":                 "��",      // "/", written too long
-		"\xe0\x80\xaf":             "���",     // the same
-		"\xf0\x80\x80\xaf":         "����",    // the same
-		"\xf4\x90\x80\x80":         "����",    // beyond the last character
+		"\xed\xa0\xbd\xed\xb8\x80": "��",      // a surrogate pair, as in CESU-8
+		"\xc0\xaf":                 "��",      // overlong "/"
+		"\xe0\x80\xaf":             "���",     // overlong "/"
+		"\xf0\x80\x80\xaf":         "����",    // overlong "/"
+		"\xf4\x90\x80\x80":         "����",    // above U+10FFFF
 		"\xf5\x80\x80\x80":         "����",    //
-		"\x80\xbf":                 "��",      // nothing begins so
+		"\x80\xbf":                 "��",      // continuation bytes without a lead byte
 	} {
 		got := Decode(in)
 		if got != want {
@@ -50,10 +50,10 @@ func TestName(t *testing.T) {
 		"客户端":          "客户端",
 		"a\nb":         `"a\nb"`,
 		"\x1b[2J":      `"\x1b[2J"`,
-		"\u009b2J":     `"\u009b2J"`, // the same in one character
+		"\u009b2J":     `"\u009b2J"`, // the single-character CSI
 		"abc\u202edef": `"abc\u202edef"`,
 		"caf\xe9":      `"caf\xe9"`,
-		`say "hi"`:     `"say \"hi\""`, // or it could be taken for something quoted
+		`say "hi"`:     `"say \"hi\""`, // quoted to stay unambiguous
 		"a\tb":         `"a\tb"`,
 		"caf\ufffd":    "caf\ufffd",
 		"\xef":         `"\xef"`,

@@ -1,4 +1,4 @@
-// Package ticks is for what is done again and again.
+// Package ticks provides an iterator for periodic work.
 package ticks
 
 import (
@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Every yields after each interval, until ctx ends. A tick that comes while the last one is still dealt with waits; further ones
-// are left out.
+// Every yields after each interval until ctx is done. While the loop body runs, one tick is buffered and further ones
+// are dropped.
 func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		ticker := time.NewTicker(interval)

@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/internal/bubble"
 )
 
-// TestEvery: a tick may wait for the last one, two may not, and none comes after the end.
+// TestEvery checks that one tick is buffered, further ones are dropped, and none follows cancellation.
 func TestEvery(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -21,7 +21,7 @@ func TestEvery(t *testing.T) {
 			case 1:
 				<-time.After(2500 * time.Millisecond)
 			case 4:
-				<-time.After(time.Second) // the next one is there already
+				<-time.After(time.Second) // the next tick is already pending
 				cancel()
 			}
 		}

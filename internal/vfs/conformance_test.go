@@ -24,7 +24,7 @@ var systems = []struct {
 	{"fault", func(*testing.T) (FS, string) { return NewFault(1), "" }},
 }
 
-// conformance is the contract of FS and File, one property a case. at makes a name inside the test's directory.
+// conformance is the contract of FS and File, one property per case. at returns a name inside the test's directory.
 var conformance = []struct {
 	name string
 	test func(t *testing.T, sys FS, at func(string) string)
@@ -328,7 +328,7 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// The helpers end the test on the first surprise.
+// The helpers below fail the test on the first unexpected result.
 
 func ok(t *testing.T, err error) {
 	t.Helper()
@@ -388,7 +388,7 @@ func read(t *testing.T, f File) string {
 	return string(buf)
 }
 
-// put makes a file with contents, unsynced.
+// put creates a file with contents, without syncing it.
 func put(t *testing.T, sys FS, name, s string) {
 	t.Helper()
 	f := create(t, sys, name)

@@ -5,11 +5,11 @@ import (
 	"io"
 )
 
-// chunkBytes is the unit in which file contents are held. A chunk in which nothing but zeros was ever written does not exist.
+// chunkBytes is the allocation unit of file contents. A chunk that only ever held zeros is not allocated.
 const chunkBytes = 16 << 10
 
-// chunk is a piece of one or more contents. Once shared it is never written again: who wants to write copies it first.
-// shared goes from false to true only while the single owner's lock is held, so clones may read it without one.
+// chunk is a copy-on-write part of one or more contents: a shared chunk is copied before it is written. shared changes
+// from false to true only under the single owner's lock, so clones may read it without one.
 type chunk struct {
 	shared bool
 	data   [chunkBytes]byte
@@ -17,11 +17,11 @@ type chunk struct {
 
 var zeros [chunkBytes]byte
 
-// content is the bytes of a file, sparse and cheap to clone. The caller synchronizes.
+// content holds the bytes of a file. It is sparse and cheap to clone. The caller synchronizes.
 //
 // Invariant: bytes of chunks at or above length are zero.
 type content struct {
-	chunks []*chunk // nil where nothing but zeros was written; may end before length
+	chunks []*chunk // nil for all-zero chunks; may end before length
 	length int64
 }
 
@@ -57,8 +57,8 @@ func (c *content) readAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// writeAt stores p at off, which is not negative, and lengthens the content where needed. Zeros where nothing was written cost nothing:
-// logs write many ahead of themselves.
+// writeAt stores p at the non-negative offset off, extending the content if needed. Writing zeros to an unallocated
+// chunk is free, because logs preallocate by writing zeros.
 func (c *content) writeAt(p []byte, off int64) {
 	c.length = max(c.length, off+int64(len(p)))
 	for len(p) > 0 {
@@ -71,7 +71,7 @@ func (c *content) writeAt(p []byte, off int64) {
 	}
 }
 
-// resize sets the length; what is cut off reads as zeros if the length grows again.
+// resize sets the length. Truncated bytes read as zeros if the length grows again.
 func (c *content) resize(length int64) {
 	if length < c.length {
 		whole := (length + chunkBytes - 1) / chunkBytes

@@ -14,8 +14,8 @@ import (
 	"github.com/duolog/duolog/internal/nowait"
 )
 
-// Disk is the operating system's file system; its zero value is ready for use. Names are the system's own paths,
-// relative ones counted from the working directory. Files are made with mode 0640, directories with 0750.
+// Disk is the operating system's file system. The zero value is ready to use. Names are native paths, relative to the
+// working directory unless absolute. Files are created with mode 0640, directories with 0750.
 type Disk struct{}
 
 var _ FS = Disk{}
@@ -23,7 +23,7 @@ var _ FS = Disk{}
 const (
 	filePerm = 0o640
 	dirPerm  = 0o750
-	// maxNoteBytes bounds what is read back from a lock file that somebody else wrote.
+	// maxNoteBytes limits the note read from another process's lock file.
 	maxNoteBytes = 512
 )
 
@@ -75,8 +75,8 @@ func (Disk) SyncDir(dir string) error {
 	return diskError(errors.Join(err, f.Close()))
 }
 
-// Lock holds the file by flock, so the lock ends with the process, however that ends. The file stays when the lock is
-// given up: to remove it would let two holders lock two files of one name.
+// Lock uses flock, so the lock is released whenever the process exits. The file is kept after unlocking, because
+// removing it would let two holders lock different files with the same name.
 func (Disk) Lock(name, note string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
 	if err != nil {
@@ -88,7 +88,7 @@ func (Disk) Lock(name, note string) (io.Closer, error) {
 		}
 		return nil, errors.Join(err, f.Close())
 	}
-	if err := writeNote(f, note); err != nil && !errors.Is(diskError(err), ErrNoSpace) { // the lock holds without its note
+	if err := writeNote(f, note); err != nil && !errors.Is(diskError(err), ErrNoSpace) { // the lock is valid without its note
 		return nil, errors.Join(diskError(err), f.Close())
 	}
 	return f, nil
@@ -96,7 +96,7 @@ func (Disk) Lock(name, note string) (io.Closer, error) {
 
 func (Disk) Space(dir string) (free, total uint64, err error) { return diskSpace(dir) }
 
-// lockedError says who holds a lock, as far as the holder's note tells.
+// lockedError returns ErrLocked with the holder's note.
 func lockedError(name, note string) error {
 	if note == "" {
 		note = "unknown holder"
@@ -106,7 +106,7 @@ func lockedError(name, note string) error {
 
 func readNote(f *os.File) string {
 	buf := make([]byte, maxNoteBytes)
-	n, _ := f.ReadAt(buf, 0) // an unreadable note only makes the message poorer
+	n, _ := f.ReadAt(buf, 0) // the note only improves the error message
 	return firstLine(string(buf[:n]))
 }
 
@@ -123,14 +123,14 @@ func writeNote(f *os.File, note string) error {
 	return err
 }
 
-// diskFile is an open file of Disk. The raw connection keeps the descriptor from being closed, and its number from being
-// reused, while a system call of ours runs on it.
+// diskFile is an open file of Disk. The raw connection prevents the descriptor from being closed and reused during a
+// system call.
 type diskFile struct {
 	f   *os.File
 	raw syscall.RawConn
 
-	alwaysWaits atomic.Bool // the system can't be asked for what is cached alone
-	noHugePages atomic.Bool // it is no HugePager after all
+	alwaysWaits atomic.Bool // cache-only reads are unsupported
+	noHugePages atomic.Bool // huge pages are unsupported
 }
 
 func openDisk(name string, flag int) (File, error) {
@@ -139,7 +139,7 @@ func openDisk(name string, flag int) (File, error) {
 		return nil, diskError(err)
 	}
 	info, err := f.Stat()
-	if err == nil && info.IsDir() { // the system opens directories for reading; here they are no files
+	if err == nil && info.IsDir() { // the OS allows opening a directory; FS does not
 		err = pathError("open", name, errIsDirectory)
 	}
 	if err != nil {
@@ -161,9 +161,9 @@ func (d *diskFile) ReadAt(p []byte, off int64) (int, error) {
 	return cached + n, err
 }
 
-// readCached fills as much of p as takes no wait for the disk. What goes wrong is for the ordinary read to tell.
+// readCached fills as much of p as is in the page cache. Errors are left for the ordinary read to report.
 func (d *diskFile) readCached(p []byte, off int64) int {
-	if off < 0 || d.alwaysWaits.Load() { // to the system, -1 is the file's position
+	if off < 0 || d.alwaysWaits.Load() { // the kernel would treat -1 as the file position
 		return 0
 	}
 	r := cachedReads.Get().(*cachedRead)
@@ -176,7 +176,7 @@ func (d *diskFile) readCached(p []byte, off int64) int {
 	return r.n
 }
 
-// cachedRead is a call of readCached. It is no closure, which each call would have to allocate.
+// cachedRead holds the state of a readCached call. A pooled struct avoids allocating a closure for each call.
 type cachedRead struct {
 	call func(fd uintptr)
 	into []byte
@@ -210,7 +210,7 @@ func (d *diskFile) Size() (int64, error) {
 	return info.Size(), nil
 }
 
-// growTo is Preallocate where blocks can't be reserved: it only makes the file long enough.
+// growTo is the fallback for Preallocate when blocks cannot be reserved. It only extends the file.
 func (d *diskFile) growTo(size int64) error {
 	now, err := d.Size()
 	if err != nil || now >= size {
@@ -219,7 +219,7 @@ func (d *diskFile) growTo(size int64) error {
 	return d.Truncate(size)
 }
 
-// diskError makes a full disk recognizable; every other error passes.
+// diskError wraps out-of-space errors in ErrNoSpace and returns others unchanged.
 func diskError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
@@ -233,12 +233,12 @@ var (
 	errNotEmpty     = errors.New("directory not empty")
 	errReadOnly     = errors.New("file is open for reading only")
 	errNegative     = errors.New("negative offset or size")
-	errIntoItself   = errors.New("a directory can not move into itself")
+	errIntoItself   = errors.New("cannot move a directory into itself")
 )
 
 func pathError(op, name string, err error) error {
 	return &fs.PathError{Op: op, Path: name, Err: err}
 }
 
-// Link gives a file a second name. Not every file system can.
+// Link creates a hard link. Not every file system supports them.
 func (Disk) Link(from, to string) error { return diskError(os.Link(from, to)) }

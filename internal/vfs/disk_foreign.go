@@ -7,10 +7,10 @@ import (
 	"os"
 )
 
-// lockFile can't lock here: two processes on one data directory are not kept apart on this system.
+// lockFile is a no-op on this system, so two processes can open the same data directory.
 func lockFile(*os.File) error { return nil }
 
-// diskSpace is unknown here.
+// diskSpace is not supported on this system.
 func diskSpace(dir string) (free, total uint64, err error) {
 	return 0, 0, pathError("statfs", dir, errors.ErrUnsupported)
 }

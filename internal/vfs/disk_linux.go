@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxIovecs is IOV_MAX: how many buffers one pwritev takes.
+// maxIovecs is IOV_MAX, the maximum number of buffers in one pwritev.
 const maxIovecs = 1024
 
-// control runs one system call on the file's descriptor and repeats it as long as a signal interrupts it.
+// control runs a system call on the file's descriptor, retrying on EINTR.
 func (d *diskFile) control(op string, call func(fd int) error) error {
 	var err error
 	closed := d.raw.Control(func(fd uintptr) {
@@ -21,7 +21,7 @@ func (d *diskFile) control(op string, call func(fd int) error) error {
 			}
 		}
 	})
-	if closed != nil { // Control fails for nothing but a closed file, in words that no sentinel matches
+	if closed != nil { // Control fails only for a closed file, with an error that matches no sentinel
 		return pathError(op, d.f.Name(), fs.ErrClosed)
 	}
 	if err != nil {
@@ -30,7 +30,7 @@ func (d *diskFile) control(op string, call func(fd int) error) error {
 	return nil
 }
 
-// WriteVAt may take several pwritev calls, when there are more than 1024 buffers or the system writes short.
+// WriteVAt may need several pwritev calls, if there are more than 1024 buffers or a write is short.
 func (d *diskFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, pathError("pwritev", d.f.Name(), errNegative)
@@ -50,7 +50,7 @@ func (d *diskFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 			return total, err
 		}
 		rest := skip(window, n)
-		if len(rest) > 0 && n <= 0 { // the system may write less than asked, but nothing at all is an error without a name
+		if len(rest) > 0 && n <= 0 { // a short write is normal, but no progress is an error
 			return total, pathError("pwritev", d.f.Name(), io.ErrShortWrite)
 		}
 		if len(rest) > 0 {
@@ -62,8 +62,7 @@ func (d *diskFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	return total, nil
 }
 
-// skip returns what follows the first n bytes of bufs, in a list of its own unless nothing follows; empty buffers count
-// for nothing.
+// skip returns bufs without its first n bytes, in a new slice, or nil if no bytes remain.
 func skip(bufs [][]byte, n int) [][]byte {
 	for i, b := range bufs {
 		if n < len(b) {
@@ -78,7 +77,7 @@ func skip(bufs [][]byte, n int) [][]byte {
 
 func (d *diskFile) SyncData() error { return d.control("fdatasync", unix.Fdatasync) }
 
-// Preallocate reserves blocks where the file system can, and otherwise only sets the length.
+// Preallocate reserves blocks if the file system supports it, and otherwise only sets the length.
 func (d *diskFile) Preallocate(size int64) error {
 	if size < 0 {
 		return pathError("fallocate", d.f.Name(), errNegative)
@@ -93,7 +92,7 @@ func (d *diskFile) Preallocate(size int64) error {
 	return err
 }
 
-// SetReadAhead holds for this open file alone.
+// SetReadAhead affects only this open file.
 func (d *diskFile) SetReadAhead(on bool) error {
 	advice := unix.FADV_RANDOM
 	if on {

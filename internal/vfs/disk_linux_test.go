@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// /dev/full answers every write with ENOSPC.
+// Every write to /dev/full fails with ENOSPC.
 func TestDiskFullDevice(t *testing.T) {
 	f, err := Disk{}.OpenReadWrite("/dev/full")
 	ok(t, err)
@@ -31,7 +31,7 @@ func TestSkip(t *testing.T) {
 	check(t, string(bytes.Join(bufs, nil)), "abcdef")
 }
 
-// A read takes what the page cache has by one call, and the rest by another.
+// A read gets the cached part with one call and the rest with another.
 func TestReadOfWhatIsPartlyCached(t *testing.T) {
 	const size, mib = 8 << 20, 1 << 20
 	want := make([]byte, size)

@@ -2,7 +2,7 @@
 
 package vfs
 
-// WriteVAt writes one buffer after another; there is no pwritev to rely on.
+// WriteVAt writes the buffers one by one, because pwritev is not portable.
 func (d *diskFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, pathError("write", d.f.Name(), errNegative)
@@ -21,7 +21,7 @@ func (d *diskFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	return total, nil
 }
 
-// SyncData is a full Sync; there is no fdatasync to rely on.
+// SyncData is a full Sync, because fdatasync is not portable.
 func (d *diskFile) SyncData() error { return d.Sync() }
 
 // Preallocate only sets the length; blocks are not reserved.

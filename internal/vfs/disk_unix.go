@@ -29,7 +29,7 @@ func diskSpace(dir string) (free, total uint64, err error) {
 		switch err := unix.Statfs(dir, &st); err {
 		case nil:
 			block := uint64(st.Bsize)
-			// What is kept for root, or beyond a quota, is no part of the whole: df tells the same share.
+			// Blocks reserved for root or beyond a quota are excluded from the total, so the usage matches df.
 			return st.Bavail * block, (st.Blocks - st.Bfree + st.Bavail) * block, nil
 		case unix.EINTR:
 		default:

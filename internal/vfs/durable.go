@@ -8,25 +8,25 @@ import (
 	"slices"
 )
 
-// noCut is diskSide.low of a file that was not shortened.
+// noCut is the value of diskSide.low for a file that was not truncated.
 const noCut = math.MaxInt64
 
-// diskSide is what lies on the medium, next to what programs see, and what would have to be written to make both equal.
+// diskSide is the durable state of a node, and the changes that a sync would add to it.
 type diskSide struct {
-	stable  content  // of a file: what is durable
-	dirty   []extent // of a file: ranges that a sync would store
-	resized bool     // of a file: a sync would store the length
-	low     int64    // of a file: the least length since the last sync; what lay above it is gone
+	stable  content  // file: durable contents
+	dirty   []extent // file: unsynced ranges
+	resized bool     // file: the length is unsynced
+	low     int64    // file: minimum length since the last sync; data above it was truncated
 
-	entries map[string]*node // of a directory: the durable names
+	entries map[string]*node // directory: durable entries
 }
 
 type extent struct{ from, to int64 }
 
-// durable is the view of entries after a power loss.
+// durable returns the entries of a directory that survive a power loss.
 func durable(dir *node) map[string]*node { return dir.disk.entries }
 
-// write stores p where programs see it.
+// write stores p in the visible contents.
 func (n *node) write(p []byte, off int64) {
 	if len(p) == 0 {
 		return
@@ -44,7 +44,7 @@ func (n *node) write(p []byte, off int64) {
 	}
 }
 
-// resize sets the length that programs see.
+// resize sets the visible length.
 func (n *node) resize(length int64) {
 	if length == n.data.length {
 		return
@@ -54,7 +54,7 @@ func (n *node) resize(length int64) {
 	n.data.resize(length)
 }
 
-// sync makes everything that is marked as unsynced durable.
+// sync makes all unsynced changes durable.
 func (n *node) sync() {
 	d := &n.disk
 	if d.low < d.stable.length {
@@ -69,7 +69,7 @@ func (n *node) sync() {
 	n.forget()
 }
 
-// forget clears the marks. After a failed sync Linux does the same: pages that never reached the disk count as clean.
+// forget marks the node as clean without syncing, as Linux does with dirty pages after a failed sync.
 func (n *node) forget() { n.disk.dirty, n.disk.resized, n.disk.low = nil, false, noCut }
 
 func (n *node) unsynced() bool { return len(n.disk.dirty) > 0 || n.disk.resized }
@@ -88,7 +88,7 @@ func merged(extents []extent) []extent {
 	return out
 }
 
-// lose leaves of a file what a power loss leaves, which then is both seen and durable.
+// lose applies a power loss to a file. The result becomes both visible and durable.
 func (n *node) lose(loss Loss, rng *rand.Rand) {
 	switch loss.Data {
 	case KeepAll:
@@ -100,7 +100,7 @@ func (n *node) lose(loss Loss, rng *rand.Rand) {
 	n.data = n.disk.stable.clone()
 }
 
-// keepSome stores, each by the toss of a coin: a shortening, every unsynced page, and the new length or one between.
+// keepSome randomly persists a truncation, each unsynced page, and the new length or an intermediate one.
 func (n *node) keepSome(loss Loss, rng *rand.Rand) {
 	d := &n.disk
 	length := d.stable.length
@@ -109,7 +109,7 @@ func (n *node) keepSome(loss Loss, rng *rand.Rand) {
 		length = d.low
 	}
 	page := loss.pageBytes()
-	kept, coin := int64(-1), false // one coin a page, however many ranges touch it
+	kept, coin := int64(-1), false // one decision per page, however many ranges touch it
 	for _, e := range merged(d.dirty) {
 		for from := e.from; from < e.to; from = from/page*page + page {
 			if from/page != kept {
@@ -133,7 +133,7 @@ func (n *node) keepSome(loss Loss, rng *rand.Rand) {
 	d.stable.resize(length)
 }
 
-// tear cuts, once in four times and if wanted, something off a range.
+// tear cuts a range at a random byte, with probability 1/4 if Torn is set.
 func (l Loss) tear(e extent, rng *rand.Rand) extent {
 	if !l.Torn || rng.IntN(4) > 0 {
 		return e
@@ -145,9 +145,9 @@ func (l Loss) tear(e extent, rng *rand.Rand) extent {
 	return extent{at, e.to}
 }
 
-// syncDir makes the pending changes of dir durable, and those that happened before them in directories they share: a
-// rename between two directories reaches the disk as a whole, and after what made its source. It returns what stays
-// pending.
+// syncDir makes the pending changes of dir durable, together with earlier changes in the other directories that they
+// touch: a rename between two directories is durable atomically, and only after the creation of its source. It returns
+// the changes that remain pending.
 func syncDir(pending []change, dir *node) []change {
 	dirs := map[*node]bool{dir: true}
 	chosen := make([]bool, len(pending))
@@ -172,7 +172,7 @@ func syncDir(pending []change, dir *node) []change {
 	return rest
 }
 
-// copier makes deep copies of nodes, each once; contents are shared until written.
+// copier deep-copies nodes, each once. Contents are copy-on-write.
 type copier map[*node]*node
 
 func (c copier) node(n *node) *node {
@@ -208,7 +208,7 @@ func (c copier) changes(from []change) []change {
 	return to
 }
 
-// loseBelow applies a loss to everything that is durable below dir, in the order of names.
+// loseBelow applies a loss to all durable nodes below n, in name order.
 func (n *node) loseBelow(loss Loss, rng *rand.Rand) {
 	if !n.dir {
 		n.lose(loss, rng)

@@ -8,24 +8,24 @@ import (
 	"sync"
 )
 
-// maxOps bounds the log of operations; older ones are forgotten, not uncounted.
+// maxOps limits the operation log. Older operations are dropped from it but still counted.
 const maxOps = 1 << 16
 
-// Fault is a file system in memory that tells apart what programs see and what is durable, and that fails on demand: by
-// a crash at a given operation (CrashAt), by rules (Inject), by running full (SetCapacity), by a flipped bit (FlipBit).
+// Fault is an in-memory file system that distinguishes visible from durable state and fails on demand: by a crash at a
+// given operation (CrashAt), by rules (Inject), by running out of space (SetCapacity), or by a flipped bit (FlipBit).
 //
-// Durability is the strictest that POSIX allows. Sync and SyncData store a file's contents and length but not its name;
-// a name needs SyncDir of its directory, and that of the directory in its parent. A rename is atomic. Create of an
-// existing file is an unsynced truncation. Only the root needs no syncing.
+// It gives only the durability that POSIX guarantees. Sync and SyncData persist a file's contents and length but not
+// its name. A name needs SyncDir of its directory, and the directory's name needs SyncDir of its parent. A rename is
+// atomic. Create of an existing file is an unsynced truncation. Only the root needs no syncing.
 //
-// After a crash every call on the Fault and on its files returns ErrCrashed; Reboot returns what is left as a new Fault.
-// Removed files that are still open take no space.
+// After a crash, every call on the Fault and its files returns ErrCrashed, and Reboot returns the surviving state as a
+// new Fault. Removed files that are still open take no space.
 type Fault struct {
 	seed uint64
 
-	mu       sync.Mutex // guards all below, and all nodes; not held while the hook runs
+	mu       sync.Mutex // guards the fields below and all nodes; not held while the hook runs
 	tree     tree
-	pending  []change // of directories, since their last SyncDir, oldest first
+	pending  []change // directory changes since their last SyncDir, oldest first
 	locks    lockTable
 	capacity int64
 	before   func(Op)
@@ -35,11 +35,11 @@ type Fault struct {
 	ops      []Op
 	rules    []*rule
 
-	armed    bool  // a point is set and was not reached
+	armed    bool  // a point is set and not yet reached
 	point    Point // where the next fault happens
-	pointErr error // nil = a crash
+	pointErr error // nil means a crash
 	fired    bool
-	firedOp  Op // the operation that met the point, once fired
+	firedOp  Op // the operation at the point, once fired
 }
 
 var _ FS = (*Fault)(nil)
@@ -52,7 +52,7 @@ func NewFault(seed uint64) *Fault {
 // CrashAt makes the file system crash at a point; a later call of CrashAt or FailAt replaces it.
 func (f *Fault) CrashAt(p Point) { f.arm(p, nil) }
 
-// FailAt makes the operation at a point fail with err, once. A failing sync forgets what was unsynced (see Rule.Lose).
+// FailAt makes the operation at a point fail once with err. A failing sync discards unsynced data (see Rule.Lose).
 func (f *Fault) FailAt(p Point, err error) { f.arm(p, err) }
 
 func (f *Fault) arm(p Point, err error) {
@@ -61,28 +61,28 @@ func (f *Fault) arm(p Point, err error) {
 	f.point, f.pointErr, f.armed, f.fired = p, err, true, false
 }
 
-// Fired returns the operation that met the point of CrashAt or FailAt, if one did.
+// Fired returns the operation at the point of CrashAt or FailAt, if it was reached.
 func (f *Fault) Fired() (Op, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.firedOp, f.fired
 }
 
-// Crash makes every further call return ErrCrashed. Nothing is lost yet: that is Reboot's part.
+// Crash makes every further call return ErrCrashed. Data is lost only in Reboot.
 func (f *Fault) Crash() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.crash()
 }
 
-// crash needs mu.
+// crash marks the file system as crashed. The caller must hold mu.
 func (f *Fault) crash() {
 	if !f.crashed() {
 		close(f.down)
 	}
 }
 
-// crashed needs no lock.
+// crashed may be called without mu.
 func (f *Fault) crashed() bool {
 	select {
 	case <-f.down:
@@ -92,13 +92,13 @@ func (f *Fault) crashed() bool {
 	}
 }
 
-// Crashed says whether the file system has crashed.
+// Crashed reports whether the file system has crashed.
 func (f *Fault) Crashed() bool { return f.crashed() }
 
-// Down is closed when the file system crashes.
+// Down returns a channel that is closed when the file system crashes.
 func (f *Fault) Down() <-chan struct{} { return f.down }
 
-// Inject adds a rule; rules are asked in the order they were added.
+// Inject adds a rule. Rules are evaluated in the order in which they were added.
 func (f *Fault) Inject(r Rule) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,7 +112,7 @@ func (f *Fault) ClearRules() {
 	f.rules = nil
 }
 
-// SetCapacity bounds the sum of all files' lengths, holes included. What goes beyond fails with ErrNoSpace; a write
+// SetCapacity limits the total length of all files, including holes. Growth beyond it fails with ErrNoSpace; a write
 // stores the part that fits.
 func (f *Fault) SetCapacity(bytes int64) {
 	f.mu.Lock()
@@ -120,16 +120,16 @@ func (f *Fault) SetCapacity(bytes int64) {
 	f.capacity = bytes
 }
 
-// BeforeOp sets a function that is called before every operation, reads included, outside all locks and in the caller's
-// goroutine: a slow disk sleeps there, a test stops one operation there while others go on. Nil removes it. The
-// operation's number is not known yet.
+// BeforeOp sets a hook that is called before every operation, including reads, in the caller's goroutine and without
+// locks. It can sleep to simulate a slow disk, or block one operation while others continue. Nil removes the hook. The
+// operation is not numbered yet.
 func (f *Fault) BeforeOp(hook func(Op)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.before = hook
 }
 
-// FlipBit inverts one bit (0 to 7) of a file's byte, in what is seen and in what is durable.
+// FlipBit inverts one bit (0 to 7) of a file's byte, in both the visible and the durable contents.
 func (f *Fault) FlipBit(name string, off int64, bit uint) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -148,14 +148,14 @@ func (f *Fault) FlipBit(name string, off int64, bit uint) error {
 	return nil
 }
 
-// Ops returns the numbered operations that happened, the last 65536 at most.
+// Ops returns the most recent numbered operations, at most 65536.
 func (f *Fault) Ops() []Op {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.ops)
 }
 
-// Count returns how many operations of a kind happened, AnyKind standing for all numbered ones.
+// Count returns the number of operations of a kind. AnyKind counts all numbered ones.
 func (f *Fault) Count(kind Kind) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -165,8 +165,8 @@ func (f *Fault) Count(kind Kind) int {
 	return f.counts[kind]
 }
 
-// Unsynced returns, sorted, the names of files with unsynced data or length, and of directories (with a slash at the
-// end) with unsynced entries.
+// Unsynced returns the sorted names of files with unsynced data or length, and of directories (with a trailing slash)
+// with unsynced entries.
 func (f *Fault) Unsynced() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -189,7 +189,8 @@ func (f *Fault) unsynced(names []string, n *node, name string) []string {
 	return names
 }
 
-// enter runs the hook, takes the lock and says whether the system is up. The caller unlocks in every case.
+// enter runs the hook, takes the lock, and returns an error if the file system has crashed. The caller must always
+// unlock.
 func (f *Fault) enter(op Op) error {
 	f.mu.Lock()
 	hook := f.before
@@ -205,9 +206,8 @@ func (f *Fault) enter(op Op) error {
 	return nil
 }
 
-// perform numbers an operation that could succeed, and lets it happen, fully or in part, or not. act gets the number of
-// bytes to write. The caller holds mu and had no error from enter. What became of the operation is in the verdict, whose
-// error is also returned.
+// perform numbers a valid operation and executes it fully, partly or not at all. act receives the number of bytes to
+// write. The caller holds mu, and enter must have succeeded. It returns the outcome and its error.
 func (f *Fault) perform(op Op, act func(bytes int64)) (verdict, error) {
 	op.N = -1
 	if op.Kind.numbered() {
@@ -232,7 +232,8 @@ func (f *Fault) perform(op Op, act func(bytes int64)) (verdict, error) {
 	return v, v.err
 }
 
-// changeEntries makes a change that programs see at once and that the next SyncDir makes durable. It needs mu.
+// changeEntries makes a directory change that is visible at once and durable after the next SyncDir. The caller must
+// hold mu.
 func (f *Fault) changeEntries(op Op, c change) error {
 	_, err := f.perform(op, func(int64) {
 		c.apply(seen)

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/bubble"
 )
 
-// history does one operation of every kind.
+// history performs one operation of every kind.
 func history(sys FS) error {
 	if err := sys.MkdirAll("d"); err != nil {
 		return err
@@ -45,7 +45,7 @@ var historyKinds = []Kind{OpMkdir, OpCreate, OpPreallocate, OpWrite, OpSync, OpT
 
 func TestOpsAreNumbered(t *testing.T) {
 	sys := NewFault(1)
-	_, err := sys.Create("none/a") // fails by itself: not counted
+	_, err := sys.Create("none/a") // an invalid operation is not counted
 	fails(t, err, ErrNotExist)
 	ok(t, history(sys))
 	ops := sys.Ops()
@@ -81,7 +81,7 @@ func TestCrashPoints(t *testing.T) {
 	for _, c := range []struct {
 		at      Point
 		process string // contents after a process crash
-		power   string // and after a power loss
+		power   string // contents after a power loss
 	}{
 		{Before(3), "old", "old"},
 		{During(3, 0), "old", "old"},
@@ -96,7 +96,7 @@ func TestCrashPoints(t *testing.T) {
 		sys.CrashAt(c.at)
 		f := create(t, sys, "a")
 		write(t, f, 0, "old")
-		ok(t, errors.Join(f.Sync(), sys.Rename("a", "a"))) // a rename to itself is no operation
+		ok(t, errors.Join(f.Sync(), sys.Rename("a", "a"))) // a rename to itself is not counted
 		n, err := f.WriteAt([]byte("NEW"), 0)
 		if c.at.Op == 3 {
 			fails(t, err, ErrCrashed)
@@ -121,7 +121,7 @@ func TestRules(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		rules []Rule
-		want  string // of five writes "ab" to x and y in turn: . success, E injected, B boom, and the bytes stored
+		want  string // results of five writes of "ab", alternating between x and y: . success, E injected, B boom, and the bytes stored
 	}{
 		{"none", nil, "2. 2. 2. 2. 2."},
 		{"the next", []Rule{{}}, "0E 2. 2. 2. 2."},
@@ -167,7 +167,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestRulesOfEveryKind fails each kind of operation, by rule and by point, and sees no effect of it.
+// TestRulesOfEveryKind fails each kind of operation, by rule and by point, and checks that it has no effect.
 func TestRulesOfEveryKind(t *testing.T) {
 	for n, kind := range historyKinds {
 		byRule, byPoint := NewFault(1), NewFault(1)
@@ -209,7 +209,7 @@ func TestFailedSyncForgets(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		fail func(*Fault)
-		want string // durable after a failed sync and one that succeeds
+		want string // durable contents after a failed sync and a successful one
 	}{
 		{"kept", func(sys *Fault) { sys.Inject(Rule{Kind: OpSync}) }, "NEW!"},
 		{"lost", func(sys *Fault) { sys.Inject(Rule{Kind: OpSync, Lose: true}) }, "old"},
@@ -272,7 +272,7 @@ func TestCapacity(t *testing.T) {
 	ok(t, g.Preallocate(100))
 }
 
-// TestSlowDisk lets a write pass while a sync sleeps; virtual time makes the order certain.
+// TestSlowDisk checks that a write proceeds while a sync sleeps. Virtual time makes the order deterministic.
 func TestSlowDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		sys := NewFault(1)

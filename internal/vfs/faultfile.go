@@ -19,7 +19,7 @@ func (h *faultFile) enter(op Op) error {
 	return h.usable(op)
 }
 
-// usable needs the Fault's lock.
+// usable checks that op is allowed on the file. The caller must hold the Fault's lock.
 func (h *faultFile) usable(op Op) error {
 	switch {
 	case h.closed:
@@ -49,7 +49,7 @@ func (h *faultFile) ReadAt(p []byte, off int64) (int, error) {
 
 func (h *faultFile) WriteAt(p []byte, off int64) (int, error) { return h.WriteVAt([][]byte{p}, off) }
 
-// WriteVAt is one numbered operation, however many buffers there are; one without any bytes is none.
+// WriteVAt is one numbered operation regardless of the number of buffers. An empty write is not counted.
 func (h *faultFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	op := Op{Kind: OpWrite, Name: h.name, Off: off}
 	for _, b := range bufs {
@@ -76,7 +76,7 @@ func (h *faultFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 	return int(op.Bytes), err
 }
 
-// fits returns how many of the bytes at off the device has room for.
+// fits returns how many of the bytes at off fit on the device.
 func (h *faultFile) fits(off, bytes int64) int64 {
 	grows := off + bytes - h.node.data.length
 	room := h.fs.room()
@@ -109,7 +109,7 @@ func (h *faultFile) Sync() error {
 	return err
 }
 
-// SyncData stores as much as Sync: what fdatasync may leave out, the times, does not exist here.
+// SyncData is the same as Sync, because Fault has no timestamps for fdatasync to skip.
 func (h *faultFile) SyncData() error { return h.Sync() }
 
 func (h *faultFile) Truncate(size int64) error {

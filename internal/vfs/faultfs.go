@@ -20,7 +20,7 @@ func (f *Fault) Create(name string) (File, error) {
 	return &faultFile{fs: f, name: name, node: n, writable: true}, nil
 }
 
-// create needs mu.
+// create creates or truncates a file. The caller must hold mu.
 func (f *Fault) create(op Op) (*node, error) {
 	existing, c, err := f.tree.create(op.Name)
 	if err != nil {
@@ -82,7 +82,7 @@ func (f *Fault) Remove(name string) error {
 	return f.changeEntries(op, c)
 }
 
-// RemoveAll is not atomic: a crash may leave a part.
+// RemoveAll is not atomic: a crash may leave some files.
 func (f *Fault) RemoveAll(dir string) error {
 	f.mu.Lock()
 	names := f.tree.below(dir)
@@ -162,7 +162,7 @@ func (f *Fault) SyncDir(dir string) error {
 	return err
 }
 
-// Lock keeps apart the users of this Fault; a reboot frees it.
+// Lock excludes other users of this Fault. A reboot releases the lock.
 func (f *Fault) Lock(name, note string) (io.Closer, error) {
 	op := Op{Kind: OpCreate, Name: name}
 	err := f.enter(op)
@@ -178,11 +178,11 @@ func (f *Fault) Lock(name, note string) (io.Closer, error) {
 		return nil, err
 	}
 	n.write([]byte(firstLine(note)+"\n"), 0)
-	n.forget() // nobody waits for a note to be durable
+	n.forget() // the note need not be durable
 	return f.locks.take(&f.mu, name, note), nil
 }
 
-// Space reports the capacity and what of it is free, 1 TiB when none was set.
+// Space reports the free space and the capacity, which is 1 TiB by default.
 func (f *Fault) Space(dir string) (free, total uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -196,7 +196,7 @@ func (f *Fault) Space(dir string) (free, total uint64, err error) {
 	return uint64(max(0, size-f.tree.root.lengths())), uint64(size), nil
 }
 
-// room returns how many bytes files may still grow; it needs mu.
+// freeBytes returns how many bytes files may still grow. The caller must hold mu.
 func (f *Fault) room() int64 {
 	if f.capacity == math.MaxInt64 {
 		return math.MaxInt64

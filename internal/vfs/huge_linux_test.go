@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// resident asks the kernel in another way whether all of these pages are cached.
+// resident checks, independently of Cached, whether all pages of a range are cached.
 func resident(t *testing.T, f *diskFile, off, size int64) bool {
 	t.Helper()
 	mapped, err := unix.Mmap(int(f.f.Fd()), off, int(size), unix.PROT_READ, unix.MAP_SHARED)
@@ -24,7 +24,7 @@ func resident(t *testing.T, f *diskFile, off, size int64) bool {
 	return !slices.ContainsFunc(pages, func(p byte) bool { return p&1 == 0 })
 }
 
-// A huge page is cached once it was loaded, and the pages before and behind it stay as they were. A system that refuses once is not asked again.
+// A loaded huge page is cached, and its neighbors are unaffected. A system without support is not tried again.
 func TestHugePages(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	ok(t, os.WriteFile(name, make([]byte, 3*HugePage), 0o600))
@@ -34,7 +34,7 @@ func TestHugePages(t *testing.T) {
 	f := opened.(*diskFile)
 	ok(t, f.Sync())
 	ok(t, unix.Fadvise(int(f.f.Fd()), 0, 0, unix.FADV_DONTNEED))
-	before, behind := resident(t, f, 0, HugePage), resident(t, f, 2*HugePage, HugePage) // a file system in memory keeps them
+	before, behind := resident(t, f, 0, HugePage), resident(t, f, 2*HugePage, HugePage) // a memory-backed file system always has them cached
 
 	err = f.LoadHugePage(HugePage)
 	if err == nil {
@@ -58,6 +58,6 @@ func TestHugePages(t *testing.T) {
 			t.Errorf("%d bytes at %d: cached %t, %v", c.size, c.off, got, err)
 		}
 	}
-	// Where a read would get a signal, a load gets an error.
+	// A load returns an error where a memory access would raise a signal.
 	fails(t, f.LoadHugePage(3*HugePage), unix.EFAULT)
 }

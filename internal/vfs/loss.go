@@ -5,47 +5,48 @@ import (
 	"math/rand/v2"
 )
 
-// Keep says how much of what was not synced outlives a crash.
+// Keep specifies how much unsynced state survives a crash.
 type Keep uint8
 
 const (
-	KeepNone Keep = iota // only what was synced
-	KeepSome             // a seeded part
+	KeepNone Keep = iota // only synced state
+	KeepSome             // a seeded random part
 	KeepAll              // everything
 )
 
-// Loss says what a crash leaves. The zero value is the strictest power loss: what was not synced is gone.
+// Loss specifies the effect of a crash. The zero value is the worst power loss: all unsynced state is lost.
 type Loss struct {
-	// Process says that only the program ended: the system still holds what was written and not synced, and a power
-	// loss later can take it. All other fields are then ignored.
+	// Process means that only the process crashed: the OS still holds the unsynced writes, and a later power loss can
+	// discard them. All other fields are then ignored.
 	Process bool
-	// Data is about contents and lengths of files. KeepSome keeps each unsynced page or not, at random.
+	// Data applies to file contents and lengths. KeepSome keeps or drops each unsynced page at random.
 	Data Keep
-	// Entries is about creations, renames and removals. KeepSome keeps those up to a random moment.
+	// Entries applies to creations, renames and removals. KeepSome keeps a random prefix of them.
 	Entries Keep
 	// PageBytes is the unit of KeepSome, 4096 when zero; 512 is a disk's sector.
 	PageBytes int64
 	// Torn lets KeepSome cut a quarter of the kept pages at a random byte.
 	Torn bool
-	// Seed decides what KeepSome keeps, together with the seed of the Fault.
+	// Seed, together with the seed of the Fault, determines the choices of KeepSome.
 	Seed uint64
 }
 
-// The crashes that a test should know apart.
+// The kinds of crash that tests should distinguish.
 var (
 	// ProcessCrash is kill -9.
 	ProcessCrash = Loss{Process: true}
-	// DropUnsynced is a power loss that takes everything it may.
+	// DropUnsynced is a power loss that discards all unsynced state.
 	DropUnsynced = Loss{}
 	// KeepUnsynced is a power loss just after the system wrote everything back.
 	KeepUnsynced = Loss{Data: KeepAll, Entries: KeepAll}
-	// DropData keeps the names and takes the contents: a renamed file that is empty.
+	// DropData keeps unsynced names and discards unsynced contents, so a renamed file may be empty.
 	DropData = Loss{Entries: KeepAll}
-	// DropEntries keeps the contents and takes the names: a synced file that is not there.
+	// DropEntries keeps unsynced contents and discards unsynced names, so a synced file may be missing.
 	DropEntries = Loss{Data: KeepAll}
 )
 
-// RandomLoss keeps a part of everything, with torn pages; even seeds use pages of 4 KiB, odd ones sectors of 512 bytes.
+// RandomLoss keeps a random part of data and entries, with torn pages. Even seeds use 4 KiB pages, odd seeds 512-byte
+// sectors.
 func RandomLoss(seed uint64) Loss {
 	l := Loss{Data: KeepSome, Entries: KeepSome, Torn: true, Seed: seed}
 	if seed%2 == 1 {
@@ -79,15 +80,15 @@ func (l Loss) pageBytes() int64 {
 	return l.PageBytes
 }
 
-// Reboot crashes f, if it has not crashed yet, and returns a new file system that holds what the loss leaves. f stays as
-// it is, so several losses can be tried on one crash. Locks are free; rules, capacity, hook and counts start anew.
+// Reboot crashes f, if it has not crashed yet, and returns a new file system with the state that survives loss. f is
+// unchanged, so several losses can be tried on one crash. Locks, rules, capacity, hook and counts are reset.
 func (f *Fault) Reboot(loss Loss) *Fault {
 	f.Crash()
 	return f.Copy(loss)
 }
 
-// Copy returns a new file system that holds what a crash at this moment would have left, and lets f go on: so a volume is copied under a
-// running node.
+// Copy returns a new file system with the state that would survive a crash now, and leaves f running. It simulates a
+// volume snapshot of a running node.
 func (f *Fault) Copy(loss Loss) *Fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()

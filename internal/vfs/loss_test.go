@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// synced returns a file that is durable in every respect.
+// synced returns a file whose contents and name are durable.
 func synced(t *testing.T, sys FS, name, s string) File {
 	t.Helper()
 	f := create(t, sys, name)
@@ -16,7 +16,7 @@ func synced(t *testing.T, sys FS, name, s string) File {
 	return f
 }
 
-// TestLossOfContents shows what each loss leaves of one change to a durable file "0123456789".
+// TestLossOfContents checks which part of a change to the durable file "0123456789" survives each loss.
 func TestLossOfContents(t *testing.T) {
 	for _, c := range []struct {
 		name          string
@@ -60,7 +60,7 @@ func TestLossOfContents(t *testing.T) {
 				if got := contents(t, after, "a"); got != want {
 					t.Errorf("%s: got %q, want %q", loss, got, want)
 				}
-				// What a power loss left is durable; what a process crash left is not.
+				// The state after a power loss is durable; the state after a process crash is not.
 				again := c.dropped
 				if !loss.Process {
 					again = want
@@ -74,7 +74,7 @@ func TestLossOfContents(t *testing.T) {
 	}
 }
 
-// TestLossOfNames shows what each loss leaves of changes to directories. Files hold their first name, synced.
+// TestLossOfNames checks which directory changes survive each loss. Each file contains its original name, synced.
 func TestLossOfNames(t *testing.T) {
 	tree := func(sys FS) string { return strings.Join(names(t, sys, ""), " ") }
 	for _, c := range []struct {
@@ -153,7 +153,7 @@ func TestLossOfNames(t *testing.T) {
 	}
 }
 
-// syncedNameless makes a file whose contents, its name, are durable, and whose name is not.
+// syncedNameless creates a file that contains its name. The contents are durable, but the directory entry is not.
 func syncedNameless(t *testing.T, sys FS, name string) {
 	t.Helper()
 	f := create(t, sys, name)
@@ -228,7 +228,7 @@ func TestOldHandlesAreDead(t *testing.T) {
 	ok(t, held.Close())
 }
 
-// TestRebootsAreIndependent writes to several reboots of one crash, which share their contents until then.
+// TestRebootsAreIndependent writes to several reboots of one crash, which share their contents until the write.
 func TestRebootsAreIndependent(t *testing.T) {
 	sys := NewFault(1)
 	synced(t, sys, "a", "same")
@@ -243,8 +243,8 @@ func TestRebootsAreIndependent(t *testing.T) {
 	check(t, contents(t, one.Reboot(DropUnsynced), "a"), "same")
 }
 
-// TestRandomLoss checks the bounds of chance: every page is the old or the new one or torn between them, every length
-// between old and new, names a prefix of history; a seed repeats; and each outcome occurs.
+// TestRandomLoss checks the possible outcomes: every page is old, new or torn, every length is between old and new, and
+// the names are a prefix of the history. A seed is reproducible, and each outcome occurs.
 func TestRandomLoss(t *testing.T) {
 	const pages = 8
 	sys := NewFault(7)

@@ -11,8 +11,8 @@ import (
 // memoryTotal is what Memory.Space reports as the device's size, in bytes.
 const memoryTotal = 1 << 40
 
-// Memory is a file system that lives and dies with the process. Space that was preallocated or skipped costs nothing
-// until it is written. Syncs do nothing: there is no power to lose. "/a" and "a" are the same name, and the root exists.
+// Memory is an in-memory file system. Preallocated or skipped ranges use no memory until they are written. Syncs do
+// nothing. "/a" and "a" are the same name, and the root always exists.
 type Memory struct {
 	mu    sync.RWMutex // guards the names and locks; taken before a node's own lock
 	tree  tree
@@ -34,7 +34,7 @@ func (m *Memory) Create(name string) (File, error) {
 	return &memoryFile{name: name, node: n, writable: true}, nil
 }
 
-// create needs mu.
+// create creates or truncates a file. The caller must hold mu.
 func (m *Memory) create(name string) (*node, error) {
 	existing, c, err := m.tree.create(name)
 	if err != nil {
@@ -80,7 +80,7 @@ func (m *Memory) Remove(name string) error {
 	return m.remove(name)
 }
 
-// remove needs mu.
+// remove deletes a file or an empty directory. The caller must hold mu.
 func (m *Memory) remove(name string) error {
 	c, err := m.tree.remove(name)
 	if err == nil {
@@ -144,7 +144,7 @@ func (m *Memory) SyncDir(dir string) error {
 	return err
 }
 
-// Lock keeps apart the users of this Memory.
+// Lock excludes other users of this Memory.
 func (m *Memory) Lock(name, note string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,7 +161,7 @@ func (m *Memory) Lock(name, note string) (io.Closer, error) {
 	return m.locks.take(&m.mu, name, note), nil
 }
 
-// Space reports a device of 1 TiB from which the bytes that exist, without holes, are taken.
+// Space reports a 1 TiB device, minus the allocated bytes of all files.
 func (m *Memory) Space(dir string) (free, total uint64, err error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -193,7 +193,7 @@ func (n *node) size() int64 {
 	return n.data.length
 }
 
-// lockTable says who holds which lock file: name → holder's note.
+// lockTable maps each held lock file to its holder's note.
 type lockTable map[string]*string
 
 func lockKey(name string) string { return fmt.Sprint(split(name)) }
@@ -205,7 +205,7 @@ func (t lockTable) check(name string) error {
 	return nil
 }
 
-// take enters a holder. The returned closer gives the lock up under mu, unless somebody else holds it by then.
+// take registers a holder. The returned closer releases the lock under mu, unless another holder has it by then.
 func (t lockTable) take(mu sync.Locker, name, note string) io.Closer {
 	key, mine := lockKey(name), &note
 	t[key] = mine
@@ -223,7 +223,7 @@ type closerFunc func() error
 
 func (f closerFunc) Close() error { return f() }
 
-// memoryFile is an open file of Memory. It goes on working after the file lost its name.
+// memoryFile is an open file of Memory. It keeps working after the file is removed.
 type memoryFile struct {
 	name     string
 	node     *node

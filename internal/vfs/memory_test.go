@@ -20,7 +20,7 @@ func TestMemoryHolesCostNothing(t *testing.T) {
 	check(t, total-free, chunkBytes)
 }
 
-// TestContent plays random changes on a content, its clones, and plain byte slices, which must stay equal.
+// TestContent applies random changes to a content, its clones and plain byte slices, which must stay equal.
 func TestContent(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	type pair struct {

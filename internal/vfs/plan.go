@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Plan enumerates the faults that a piece of code can meet: it runs the code again and again, each time with a fault at
-// the next operation, until a run meets none.
+// Plan enumerates the faults that a piece of code can encounter. It runs the code repeatedly, each time with a fault at
+// the next operation, until a run completes without one.
 //
 //	for trial := range (vfs.Plan{Seed: 1}).Trials() {
 //		acknowledged := run(trial.FS) // ends at the first error
@@ -19,26 +19,26 @@ import (
 //
 // To crash recovery itself, range over a second Plan whose Base is the rebooted file system.
 type Plan struct {
-	// Seed decides random losses and where writes are torn.
+	// Seed determines random losses and where writes are torn.
 	Seed uint64
-	// Base is what every trial starts from, as it is, unsynced parts included; Trials crashes it. Nil means empty.
+	// Base is the initial state of every trial, including its unsynced parts. Trials crashes it. Nil means empty.
 	Base *Fault
-	// Prepare sets up each trial's file system: rules, a hook, files that are there before counting starts.
+	// Prepare sets up each trial's file system with rules, a hook or files, before operations are counted.
 	Prepare func(*Fault)
-	// Losses are what Reboots goes through; AllLosses when nil.
+	// Losses are the losses that Reboots applies. Nil means AllLosses.
 	Losses []Loss
-	// Tears is how many faults are placed inside each write, 3 when zero, none when negative: after the first byte,
-	// before the last one, and at random bytes between.
+	// Tears is the number of faults inside each write (3 if zero, none if negative): after the first byte, before the
+	// last byte, and at random bytes in between.
 	Tears int
-	// After adds a fault after each operation: it took effect, but the program does not know.
+	// After adds a fault after each operation: the operation takes effect, but the caller sees an error.
 	After bool
-	// Error makes operations fail with this error, once, instead of crashing; the program goes on.
+	// Error, if set, makes the operation fail once with this error instead of crashing, so the code continues.
 	Error error
 	// First and Stride pick operations: First, First+Stride, ... Zero means 0 and 1.
 	First, Stride int
 }
 
-// AllLosses are the crashes that differ in kind, and two random ones.
+// AllLosses returns each kind of crash, and two random losses.
 func AllLosses(seed uint64) []Loss {
 	return []Loss{DropUnsynced, ProcessCrash, KeepUnsynced, DropData, DropEntries, RandomLoss(2 * seed), RandomLoss(2*seed + 1)}
 }
@@ -50,9 +50,9 @@ type Trial struct {
 	plan  Plan
 }
 
-// Trials yields a fresh file system for each fault; the last trial is the run that met none. The body must run the code
-// on Trial.FS, or there is nothing to enumerate. Code whose operations come in another order each time is no obstacle,
-// but which ones meet a fault is then left to chance.
+// Trials yields a fresh file system for each fault; the last trial is the run without one. The loop body must run the
+// code on Trial.FS. Code with a nondeterministic order of operations works too, but then it is random which operations
+// fail.
 func (p Plan) Trials() iter.Seq[*Trial] {
 	return func(yield func(*Trial) bool) {
 		for n := p.First; ; n += max(p.Stride, 1) {
@@ -101,7 +101,7 @@ func (p Plan) within(n int, op Op) []Point {
 	return points
 }
 
-// tears returns, sorted, different places inside a write of so many bytes.
+// tears returns distinct sorted offsets inside a write of the given size.
 func (p Plan) tears(n, bytes int) []int {
 	want := p.Tears
 	if want == 0 {
@@ -122,7 +122,7 @@ func (p Plan) tears(n, bytes int) []int {
 	return at
 }
 
-// Reboots crashes the trial's file system, if it stands yet, and yields what each of the plan's losses leaves.
+// Reboots crashes the trial's file system, if it is still up, and yields the state after each of the plan's losses.
 func (t *Trial) Reboots() iter.Seq2[Loss, *Fault] {
 	losses := t.plan.Losses
 	if losses == nil {
@@ -137,7 +137,7 @@ func (t *Trial) Reboots() iter.Seq2[Loss, *Fault] {
 	}
 }
 
-// String says which fault the trial met.
+// String describes the trial's fault.
 func (t *Trial) String() string {
 	op, fired := t.FS.Fired()
 	what := "crash"

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// saver keeps a number in a file, replaced by rename. skip leaves one step out, to see whether enumeration notices.
+// saver stores a number in a file that it replaces by rename. skip omits one step, to check that enumeration finds the
+// bug.
 type saver struct{ skip string }
 
 func (s saver) do(step string, act func() error) error {
@@ -55,7 +56,7 @@ func (s saver) run(sys FS) (acknowledged int) {
 	return 3
 }
 
-// judge says what is wrong when acknowledged was promised.
+// verify returns the violation, if any, given the last acknowledged number.
 func (s saver) judge(t *testing.T, sys FS, acknowledged int) string {
 	if !exists(t, sys, "number") {
 		if acknowledged > 0 {
@@ -107,7 +108,7 @@ func TestPlanFindsMissingSteps(t *testing.T) {
 	}
 }
 
-// TestPlanFromBase crashes the second run, wherever the first one left off.
+// TestPlanFromBase crashes a second run that starts from each state that the first one left.
 func TestPlanFromBase(t *testing.T) {
 	for first := range (Plan{Seed: 1, Losses: []Loss{RandomLoss(3)}}).Trials() {
 		acknowledged := saver{}.run(first.FS)
@@ -150,7 +151,7 @@ func TestPlanPicksOperations(t *testing.T) {
 		met = append(met, trial.Point.Op)
 	}
 	check(t, fmt.Sprint(met), "[2 7 12 17]")
-	for range (Plan{}).Trials() { // a body that does nothing ends it
+	for range (Plan{}).Trials() { // an empty body ends the enumeration
 	}
 }
 

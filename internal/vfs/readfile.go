@@ -7,31 +7,31 @@ import (
 	"path"
 )
 
-// ErrTooLarge says that a file is longer than whoever reads it allows.
-var ErrTooLarge = errors.New("the file is too large")
+// ErrTooLarge means that a file exceeds the reader's size limit.
+var ErrTooLarge = errors.New("file too large")
 
-// ReadFile returns a whole file of at most so many bytes.
+// ReadFile returns the contents of a file of at most limit bytes.
 func ReadFile(fs FS, name string, most int64) ([]byte, error) {
 	f, err := fs.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	size, err := f.Size()
 	if err != nil {
 		return nil, err
 	}
 	if size > most {
-		return nil, fmt.Errorf("%w: %s has %d bytes, at most %d are read", ErrTooLarge, name, size, most)
+		return nil, fmt.Errorf("%w: %s has %d bytes, the limit is %d", ErrTooLarge, name, size, most)
 	}
 	b := make([]byte, size)
 	if n, err := f.ReadAt(b, 0); n < len(b) || err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s: %d of %d bytes could be read: %w", name, n, size, err)
+		return nil, fmt.Errorf("%s: read only %d of %d bytes: %w", name, n, size, err)
 	}
 	return b, nil
 }
 
-// WriteFile makes a small file, or replaces one, and its name durable.
+// WriteFile creates or replaces a small file, and makes its contents and name durable.
 func WriteFile(fs FS, name string, b []byte) error {
 	if err := writeSynced(fs, name, b); err != nil {
 		return err
@@ -39,7 +39,7 @@ func WriteFile(fs FS, name string, b []byte) error {
 	return fs.SyncDir(path.Dir(name))
 }
 
-// ReplaceFile is WriteFile for a file that a crash must leave as it was or as it is to be.
+// ReplaceFile is an atomic WriteFile: after a crash, the file has either its old or its new contents.
 func ReplaceFile(fs FS, name string, b []byte) error {
 	temporary := name + ".tmp"
 	err := writeSynced(fs, temporary, b)
@@ -47,13 +47,13 @@ func ReplaceFile(fs FS, name string, b []byte) error {
 		err = fs.Rename(temporary, name)
 	}
 	if err != nil {
-		_ = fs.Remove(temporary) // if it stays, the next call replaces it
+		_ = fs.Remove(temporary) // a leftover is replaced by the next call
 		return err
 	}
 	return fs.SyncDir(path.Dir(name))
 }
 
-// writeSynced makes a file's contents durable.
+// writeSynced writes a file and syncs its contents.
 func writeSynced(fs FS, name string, b []byte) error {
 	f, err := fs.Create(name)
 	if err != nil {

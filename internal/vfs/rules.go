@@ -17,8 +17,8 @@ const (
 	OpPreallocate             // File.Preallocate
 	OpSync                    // File.Sync, File.SyncData
 	OpRename                  // Rename
-	OpRemove                  // Remove; RemoveAll is one for each file and directory
-	OpMkdir                   // MkdirAll is one for each directory that was missing
+	OpRemove                  // Remove; RemoveAll counts once per file and directory
+	OpMkdir                   // MkdirAll counts once per created directory
 	OpSyncDir                 // SyncDir
 	OpOpen                    // Open, OpenReadWrite; not numbered
 	OpRead                    // ReadAt; not numbered
@@ -31,15 +31,15 @@ func (k Kind) String() string { return kindNames[k] }
 
 func (k Kind) numbered() bool { return k != OpOpen && k != OpRead }
 
-// Op is one operation on a Fault. Operations that change something are numbered from 0 in the order they happen; those
-// that fail for reasons of their own, such as a missing file, are not counted.
+// Op is one operation on a Fault. Mutating operations are numbered in order from 0. Invalid operations, such as those
+// on a missing file, are not counted.
 type Op struct {
-	N     int // -1 for reads and opens, and in the Before hook
+	N     int // -1 for reads and opens, and in the BeforeOp hook
 	Kind  Kind
 	Name  string
-	To    string // of a rename
-	Off   int64  // of writes and reads
-	Bytes int64  // of writes and reads the length, of truncate and preallocate the size
+	To    string // target of a rename
+	Off   int64  // offset of a write or read
+	Bytes int64  // length of a write or read; size for truncate and preallocate
 }
 
 func (o Op) String() string {
@@ -55,9 +55,9 @@ func (o Op) String() string {
 }
 
 var (
-	// ErrCrashed is the answer of a crashed Fault and of every file that was open on it.
+	// ErrCrashed is returned by a crashed Fault and by all its open files.
 	ErrCrashed = errors.New("the file system has crashed")
-	// ErrInjected is the answer of a Rule that names no other error.
+	// ErrInjected is the default error of a Rule.
 	ErrInjected = errors.New("injected input/output error")
 )
 
@@ -74,16 +74,16 @@ const (
 type Point struct {
 	Op    int // number of the operation
 	When  When
-	Bytes int // how much of a write is stored, when the moment is inside it
+	Bytes int // bytes stored, for a point inside a write
 }
 
 // Before is the moment before operation n takes effect.
 func Before(n int) Point { return Point{Op: n} }
 
-// During is the moment when the first bytes of write n are stored. For operations that are no writes it is Before.
+// During is the moment when the first bytes of write n are stored. For other operations it equals Before.
 func During(n, bytes int) Point { return Point{Op: n, When: duringOp, Bytes: bytes} }
 
-// After is the moment when operation n took effect and the caller does not know yet.
+// After is the moment when operation n has taken effect but has not returned.
 func After(n int) Point { return Point{Op: n, When: afterOp} }
 
 func (p Point) String() string {
@@ -98,28 +98,28 @@ func (p Point) String() string {
 
 // Rule makes operations fail. The zero value fails the next numbered operation with ErrInjected and no effect.
 type Rule struct {
-	Kind Kind   // which kind
-	Name string // pattern of path.Match for the last part of the name; empty = every name
-	Nth  int    // the n-th matching operation from now on, 1 when zero
-	// Times is how many matching operations in a row fail, 1 when zero, no end when negative.
+	Kind Kind   // operation kind to match
+	Name string // path.Match pattern for the base name; empty matches all
+	Nth  int    // first matching operation to fail, counted from now; 0 means 1
+	// Times is the number of consecutive matching operations that fail. 0 means 1, and negative means unlimited.
 	Times int
 	Err   error // ErrInjected when nil
-	// Partial is how many bytes of a failing write are stored nevertheless.
+	// Partial is the number of bytes that a failing write still stores.
 	Partial int
 	// Done lets the operation take full effect and still report the error.
 	Done bool
-	// Lose makes a failing sync forget what was unsynced, as Linux does: reads still show it and the next sync succeeds,
-	// but it never reaches the disk unless it is written again.
+	// Lose makes a failing sync discard the dirty marks, as Linux does: reads still show the data and the next sync
+	// succeeds, but the data never reaches the disk unless it is written again.
 	Lose bool
 }
 
-// rule is a Rule with its count; guarded by the Fault.
+// rule is a Rule with its match count, guarded by the Fault's lock.
 type rule struct {
 	Rule
 	met int
 }
 
-// fires counts the operation if it matches and says whether it fails.
+// fires counts a matching operation and reports whether it fails.
 func (r *rule) fires(op Op) bool {
 	if r.Kind != op.Kind && (r.Kind != AnyKind || !op.Kind.numbered()) {
 		return false
@@ -132,7 +132,7 @@ func (r *rule) fires(op Op) bool {
 	return r.met >= first && (r.Times < 0 || r.met < first+max(r.Times, 1))
 }
 
-// verdict is what becomes of an operation.
+// verdict is the outcome of an operation.
 type verdict struct {
 	stored int64 // how many bytes of a write take effect
 	acts   bool  // whether anything takes effect
@@ -141,7 +141,8 @@ type verdict struct {
 	err    error
 }
 
-// judge decides about an operation. A crash comes before rules, and the rule given first before later ones.
+// decide determines the outcome of an operation. A crash takes precedence over rules, and earlier rules over later
+// ones.
 func (f *Fault) judge(op Op) verdict {
 	v := verdict{stored: op.Bytes, acts: true}
 	if f.armed && op.N == f.point.Op {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Whether a file system reports holes or not, every byte outside the ranges is zero, synced or not.
+// Every byte outside the ranges is zero, whether or not the file system reports holes and whether or not the file is
+// synced.
 func TestDataRangesCoverAllWrites(t *testing.T) {
 	const size, from = 8 << 20, 100
 	for _, system := range systems {

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// Staged shows a file system as it will be after a list of changes, so that the result can be checked before anything
-// is changed. Only its reading methods may be used as an FS. It is not safe for concurrent use.
+// Staged is a view of a file system with a list of pending changes applied, so that the result can be checked before
+// anything is modified. Only its read methods may be used as an FS. It is not safe for concurrent use.
 type Staged struct {
 	FS
 	scratch FS
@@ -28,7 +28,7 @@ type Change struct {
 	staged  string
 }
 
-// NewStaged keeps new contents in dir of scratch. Commit needs scratch to be base.
+// NewStaged stores new contents in dir of scratch. Commit requires scratch to be base.
 func NewStaged(base, scratch FS, dir string) *Staged {
 	return &Staged{FS: base, scratch: scratch, dir: dir, files: map[string]string{}}
 }
@@ -44,7 +44,7 @@ func (s *Staged) StageRemove(name string) {
 	}
 }
 
-// StageReplace replaces or creates a file, and then gives it the name to, which may be the same.
+// StageReplace replaces or creates a file and then renames it to to, which may equal name.
 func (s *Staged) StageReplace(name, to string, data []byte) error {
 	staged := path.Join(s.dir, fmt.Sprint(len(s.changes)))
 	if err := s.scratch.MkdirAll(s.dir); err != nil {
@@ -59,7 +59,7 @@ func (s *Staged) StageReplace(name, to string, data []byte) error {
 	return nil
 }
 
-// Commit makes the changes. Each is durable before the next one begins.
+// Commit applies the changes. Each is durable before the next one begins.
 func (s *Staged) Commit() error {
 	for _, c := range s.changes {
 		var err error
@@ -91,7 +91,7 @@ func (s *Staged) resolve(name string) (FS, string, error) {
 	return s.scratch, staged, nil
 }
 
-// Open opens a file as it will be.
+// Open opens a file in the staged view.
 func (s *Staged) Open(name string) (File, error) {
 	fs, name, err := s.resolve(name)
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *Staged) List(dir string) ([]string, error) {
 	return names, nil
 }
 
-// ReadDamaged reads a whole file. Blocks that the device cannot read are returned as zeros.
+// ReadLenient reads a whole file. Blocks that the device cannot read are returned as zeros.
 func ReadDamaged(fs FS, name string) ([]byte, error) {
 	data, err := ReadFile(fs, name, math.MaxUint32)
 	if !errors.Is(err, syscall.EIO) {
@@ -136,7 +136,7 @@ func ReadDamaged(fs FS, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	size, err := f.Size()
 	if err != nil {
 		return nil, err

@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// node is a file or a directory, whatever names it has.
+// node is a file or a directory, like an inode.
 type node struct {
 	dir     bool
-	entries map[string]*node // of a directory, guarded by the owner of the tree
+	entries map[string]*node // directory entries, guarded by the owner of the tree
 
-	mu   sync.RWMutex // of Memory: guards data; the tree's lock is taken first. Fault guards all by its own lock
+	mu   sync.RWMutex // Memory only: guards data; taken after the tree's lock
 	data content
 
-	disk diskSide // of Fault: what a power loss leaves
+	disk diskSide // Fault only: the durable state
 }
 
 func newFileNode() *node { return &node{disk: diskSide{low: noCut}} }
@@ -24,8 +24,8 @@ func newDirNode() *node {
 	return &node{dir: true, entries: map[string]*node{}, disk: diskSide{entries: map[string]*node{}}}
 }
 
-// change is one change of directory entries: a name is removed, or set, or both. Working out what to do and doing it are
-// apart, so that Fault can do it twice: at once in what programs see, and at SyncDir in what is durable.
+// change is one change of directory entries: a name is removed, set, or both. It is computed separately from being
+// applied, so that Fault can apply it twice: at once to the visible state, and at SyncDir to the durable state.
 type change struct {
 	fromDir  *node // nil when nothing is removed
 	fromName string
@@ -34,7 +34,7 @@ type change struct {
 	target   *node
 }
 
-// apply makes the change in the entries that view picks of a directory.
+// apply applies the change to the entries that view selects.
 func (c change) apply(view func(dir *node) map[string]*node) {
 	if c.fromDir != nil {
 		delete(view(c.fromDir), c.fromName)
@@ -44,7 +44,7 @@ func (c change) apply(view func(dir *node) map[string]*node) {
 	}
 }
 
-// seen is the view of running programs.
+// seen returns the visible entries of a directory.
 func seen(dir *node) map[string]*node { return dir.entries }
 
 // tree is a hierarchy of names. "/a" and "a" are the same name. The caller synchronizes.
@@ -108,7 +108,7 @@ func (t tree) parent(op, name string) (*node, string, error) {
 	return dir, parts[last], nil
 }
 
-// create returns the change that makes a file, or the existing file and no change.
+// create returns the change that creates a file, or the existing file and no change.
 func (t tree) create(name string) (existing *node, c change, err error) {
 	dir, base, err := t.parent("create", name)
 	if err != nil {
@@ -152,7 +152,7 @@ func (t tree) rename(from, to string) (change, error) {
 	return change{fromDir: fromDir, fromName: fromBase, toDir: toDir, toName: toBase, target: n}, nil
 }
 
-// holds says whether dir is n or lies below it.
+// holds reports whether dir is n or is below it.
 func (n *node) holds(dir *node) bool {
 	if n == dir {
 		return true
@@ -165,7 +165,7 @@ func (n *node) holds(dir *node) bool {
 	return false
 }
 
-// remove returns the change that takes away a file or an empty directory.
+// remove returns the change that deletes a file or an empty directory.
 func (t tree) remove(name string) (change, error) {
 	dir, base, err := t.parent("remove", name)
 	if err != nil {
@@ -181,7 +181,7 @@ func (t tree) remove(name string) (change, error) {
 	return change{fromDir: dir, fromName: base}, nil
 }
 
-// missing returns the directories on the way to name, and itself, that have to be made, parents first.
+// missing returns the directories that must be created for name, including name itself, parents first.
 func (t tree) missing(name string) ([]string, error) {
 	var missing []string
 	n, at := t.root, ""
@@ -199,7 +199,7 @@ func (t tree) missing(name string) ([]string, error) {
 	return missing, nil
 }
 
-// mkdir returns the change that makes one directory, whose parent exists.
+// mkdir returns the change that creates one directory, whose parent exists.
 func (t tree) mkdir(name string) (change, error) {
 	dir, base, err := t.parent("mkdir", name)
 	if err != nil {
@@ -208,7 +208,7 @@ func (t tree) mkdir(name string) (change, error) {
 	return change{toDir: dir, toName: base, target: newDirNode()}, nil
 }
 
-// below returns name and everything under it, children first, as RemoveAll deletes.
+// below returns name and everything under it, children first, in the order in which RemoveAll deletes them.
 func (t tree) below(name string) []string {
 	n, err := t.find("remove", name)
 	if err != nil {

@@ -1,6 +1,6 @@
 package vfs
 
-// UncachedFS is an FS that can read past the page cache.
+// UncachedFS is an FS whose reads can bypass the page cache.
 type UncachedFS interface {
 	// OpenUncached opens an existing file for reading from the device. Reads need no alignment and neither use nor fill
 	// the page cache. The file is not safe for concurrent use.

@@ -1,8 +1,8 @@
-// Package vfs is the only way to files: every other package reads and writes through an FS, so that a test can put a
-// faulty disk under any of them.
+// Package vfs abstracts the file system. All other packages access files through an FS, so that tests can inject disk
+// faults into any of them.
 //
-// Disk is the operating system's file system, Memory a volatile one, and Fault wraps Memory: it forgets what was not
-// synced when the power goes, tears writes, fails the n-th operation, flips bits and runs full.
+// Disk is the operating system's file system, and Memory is an in-memory one. Fault is an in-memory one that loses
+// unsynced data on power loss, tears writes, fails the n-th operation, flips bits and runs out of space.
 package vfs
 
 import (
@@ -15,17 +15,17 @@ import (
 var (
 	ErrNotExist = fs.ErrNotExist
 	ErrExist    = fs.ErrExist
-	// ErrNoSpace says that the device is full; nothing or only a part of a write was stored.
+	// ErrNoSpace means that the device is full. A write may have been stored in part.
 	ErrNoSpace = errors.New("no space left on device")
-	// ErrLocked says that another process, or this one, holds the lock file.
+	// ErrLocked means that this or another process holds the lock file.
 	ErrLocked = errors.New("file is locked by another process")
 )
 
-// FS is a file system with explicit durability. Nothing survives a power loss unless it was made to: file contents and
-// lengths by File.Sync or File.SyncData, directory entries (create, rename, remove) by SyncDir of the directory.
-// Names use forward slashes. All methods are safe for concurrent use.
+// FS is a file system with explicit durability. Only synced state survives a power loss: file contents and lengths
+// after File.Sync or File.SyncData, directory entries (create, rename, remove) after SyncDir of the directory. Names
+// use forward slashes. All methods are safe for concurrent use.
 type FS interface {
-	// Create makes a new file for reading and writing. An existing file of that name is replaced by an empty one.
+	// Create creates a file for reading and writing, truncating an existing one.
 	Create(name string) (File, error)
 	// Open opens an existing file for reading.
 	Open(name string) (File, error)
@@ -35,9 +35,9 @@ type FS interface {
 	Rename(from, to string) error
 	// Remove deletes one file or empty directory.
 	Remove(name string) error
-	// RemoveAll deletes a directory and all that is in it; a missing one is no error.
+	// RemoveAll deletes a directory and its contents. A missing directory is not an error.
 	RemoveAll(dir string) error
-	// MkdirAll makes a directory and its parents.
+	// MkdirAll creates a directory and its parents.
 	MkdirAll(dir string) error
 	// List returns the names (not paths) in a directory, sorted.
 	List(dir string) ([]string, error)
@@ -45,10 +45,11 @@ type FS interface {
 	Size(name string) (int64, error)
 	// SyncDir makes the entries of a directory durable.
 	SyncDir(dir string) error
-	// Lock takes an exclusive lock on a file, creating it where needed, and writes note (one line: who holds it) into it.
-	// If it is held elsewhere the error wraps ErrLocked and contains the holder's note. Closing gives the lock up.
+	// Lock takes an exclusive lock on a file, creating it if needed, and writes note, a line that identifies the
+	// holder, into it. If the lock is held, the error wraps ErrLocked and contains the holder's note. Close releases
+	// the lock.
 	Lock(name, note string) (io.Closer, error)
-	// Space returns the free and all usable bytes of the device that holds dir.
+	// Space returns the free and the total usable bytes of the device that holds dir.
 	Space(dir string) (free, total uint64, err error)
 }
 
@@ -58,8 +59,7 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// WriteVAt writes the buffers one after another at off, as one pwritev where the system has it. It does not modify
-	// bufs.
+	// WriteVAt writes the buffers consecutively at off, with one pwritev where available. It does not modify bufs.
 	WriteVAt(bufs [][]byte, off int64) (int, error)
 	// Sync makes contents, length and metadata durable (fsync).
 	Sync() error
@@ -76,7 +76,7 @@ type File interface {
 	DataRanges(from, to int64) ([]Range, error)
 }
 
-// ReadAheader is a File of a system that reads more than it is asked for, and can be told not to.
+// ReadAheader is a File whose kernel read-ahead can be turned off.
 type ReadAheader interface {
 	SetReadAhead(on bool) error
 }
@@ -84,31 +84,33 @@ type ReadAheader interface {
 // HugePage is the size of the largest pages of the page cache.
 const HugePage = 2 << 20
 
-// HugePager is a File that can be cached in huge pages. One of them costs the kernel a tenth of what as many small ones do.
+// HugePager is a File that can be cached in huge pages. A huge page costs the kernel a tenth as much as the same bytes
+// in small pages.
 //
-// errors.ErrUnsupported, from either method, says that this system can't do it.
+// Both methods return errors.ErrUnsupported if the system lacks the feature.
 type HugePager interface {
-	// Cached says whether the page cache has all of so many bytes, which are more than none. It reads nothing.
+	// Cached reports whether the whole range is in the page cache, without reading it. size must be positive.
 	Cached(off, size int64) (bool, error)
-	// LoadHugePage reads HugePage bytes into the page cache. They lie within the file, and begin at a multiple of HugePage.
+	// LoadHugePage reads HugePage bytes into the page cache. They must lie within the file, and off must be a multiple
+	// of HugePage.
 	LoadHugePage(off int64) error
 }
 
-// DirectBlock is the unit of direct writes: offset, length and the address in memory are multiples of it.
+// DirectBlock is the alignment of direct writes: offset, length and memory address must be multiples of it.
 const DirectBlock = 4096
 
-// DirectFS is an FS that can write past the page cache.
+// DirectFS is an FS whose writes can bypass the page cache.
 type DirectFS interface {
-	// OpenDirect opens an existing file for direct writes of whole blocks. Every open File of that name reads them, and its Sync makes them
-	// durable. Nobody else may write to the file while one is under way.
+	// OpenDirect opens an existing file for direct writes of whole blocks. The writes are visible to every open File of
+	// that name, and its Sync makes them durable. No other write to the file may run concurrently with one.
 	//
-	// errors.ErrUnsupported, from here or from a write, says that this file system or device can't do it.
+	// OpenDirect or a write returns errors.ErrUnsupported if the file system or device lacks the feature.
 	OpenDirect(name string) (DirectFile, error)
-	// DirectMemory returns memory from which to write, and how to give it back.
+	// DirectMemory returns aligned memory for direct writes, and a function that frees it.
 	DirectMemory(size int) (memory []byte, free func(), err error)
 }
 
-// DirectFile is what OpenDirect returns.
+// DirectFile is a file that is open for direct writes.
 type DirectFile interface {
 	io.WriterAt
 	io.Closer
