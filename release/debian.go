@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// A Debian package is an ar archive of three files: its version, a tar with what dpkg is told, and one with what is installed. It has no scripts: the
-// systemd unit makes user and data directory, so that it can be installed where there is no shell.
+// A Debian package is an ar archive of three files: the format version, the control tar and the data tar. This package
+// has no maintainer scripts, so it can be installed without a shell; the systemd unit creates the user and the data
+// directory.
 
 const configFile = "etc/duolog/server.properties"
 
 //go:embed duolog.service
 var unit []byte
 
-// debian makes a package that installs files.
+// debian builds a package that installs files.
 func debian(version, arch string, files []file, at time.Time) ([]byte, error) {
 	size, sums := 0, ""
 	for _, f := range files {
@@ -62,8 +63,8 @@ Description: message broker for Kafka clients and RocketMQ clients
 
 var notInVersions = regexp.MustCompile(`[^0-9A-Za-z.+~]+`)
 
-// debianVersion spells a version as Debian wants it: it begins with a digit. Versions without a number are older than all that have one, and follow
-// each other by their time.
+// debianVersion converts a version to Debian's format, which starts with a digit. Unnumbered versions sort before all
+// numbered ones, and by time among themselves.
 func debianVersion(version string, at time.Time) string {
 	version = notInVersions.ReplaceAllString(strings.TrimPrefix(version, "v"), "+")
 	if !numbered.MatchString(version) {

@@ -8,16 +8,17 @@ import (
 	"time"
 )
 
-// nobody is the user who runs the node in a container.
+// nonrootUID is the user that runs the node in a container.
 const nobody = 65532
 
-// image makes a file for `docker load` (podman and containerd take it, too): one static binary and an empty data directory. Services that were made
-// for Apache Kafka's image keep their data in /tmp or in /var/lib/kafka/data, and may mount a settings file.
+// image builds a file for `docker load`, which podman and containerd also accept: one static binary and an empty data
+// directory. Deployments written for Apache Kafka's image keep their data in /tmp or /var/lib/kafka/data, and may mount
+// a configuration file.
 func image(name, version, arch string, binary []byte, at time.Time) ([]byte, error) {
 	var layer bytes.Buffer
 	err := writeTar(&layer, "", []file{
 		executable("duolog", binary),
-		{name: "data/", mode: 0o755, owner: nobody}, // a fresh volume takes over its owner, so that the node may write there
+		{name: "data/", mode: 0o755, owner: nobody}, // a new volume inherits this owner, so the node can write to it
 		{name: "var/lib/kafka/data/", mode: 0o755, owner: nobody},
 		{name: "tmp/", mode: 0o1777},
 	}, at)

@@ -9,10 +9,11 @@ import (
 	"strings"
 )
 
-// pinned is the client that a program has which imports package duolog in its tests. It is an older one than our own tests use.
+// pinned is the client version of the test program that imports package duolog. It is older than the one in this
+// project's tests.
 const pinned = "github.com/IBM/sarama v1.45.0"
 
-// importer are the files of that program. This module is not published yet, so it points to the sources.
+// importer holds the files of that program. This module is not published, so go.mod points to the sources.
 var importer = map[string]string{
 	"go.mod": `module example.com/orders
 
@@ -50,7 +51,8 @@ func TestOrders(t *testing.T) {
 `,
 }
 
-// tryImport tests that program. It keeps its client as pinned, and gets none of those that our tests have.
+// tryImport tests that program. It must keep its pinned client version and must not inherit this project's test
+// clients.
 func tryImport() (err error) {
 	sources, err := os.Getwd()
 	if err != nil {
@@ -74,7 +76,7 @@ func tryImport() (err error) {
 		c.Dir, c.Env = dir, append(os.Environ(), alone)
 		out, err := c.CombinedOutput()
 		if err != nil {
-			err = fmt.Errorf("a program that imports package duolog: go %s: %w\n%s", strings.Join(args, " "), err, out)
+			err = fmt.Errorf("importing package duolog: go %s: %w\n%s", strings.Join(args, " "), err, out)
 		}
 		return string(out), err
 	}
@@ -86,11 +88,11 @@ func tryImport() (err error) {
 		return err
 	}
 	if !strings.Contains(modules, pinned+"\n") || strings.Contains(modules, "rocketmq-client-go") {
-		return fmt.Errorf("a program that imports package duolog and has %s gets other clients:\n%s", pinned, modules)
+		return fmt.Errorf("importing package duolog changes the clients of a program that pins %s:\n%s", pinned, modules)
 	}
 	if _, err := run("test", "."); err != nil {
 		return err
 	}
-	fmt.Println("OK  imported by a program that has", pinned+", which it keeps")
+	fmt.Println("OK  imported by a program that has", pinned+", which is unchanged")
 	return nil
 }

@@ -18,26 +18,26 @@ import (
 	"time"
 )
 
-// allPlatforms are those for which there is a release.
+// allPlatforms lists the release platforms.
 const allPlatforms = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64"
 
-// release is what is made of one version.
+// release holds the state of one release build.
 type release struct {
 	version string
 	to      string
-	image   string // its name
+	image   string // image name
 	at      time.Time
 	sums    []string
 }
 
 func main() {
 	r := &release{}
-	platforms := flag.String("platforms", allPlatforms, "OS/PROCESSOR, comma separated")
-	imageOnly := flag.Bool("image", false, "only the image")
-	try := flag.Bool("try", false, "make the package for this machine, install it in an empty root, and use it there; then import package duolog")
-	flag.StringVar(&r.version, "version", "devel", "what the binaries say of themselves")
-	flag.StringVar(&r.to, "to", "bin/release", "where to")
-	flag.StringVar(&r.image, "name", "duolog:latest", "the image's name")
+	platforms := flag.String("platforms", allPlatforms, "comma-separated list of OS/ARCH")
+	imageOnly := flag.Bool("image", false, "build only the image")
+	try := flag.Bool("try", false, "build the package for this machine, install and test it in an empty root, then test importing package duolog")
+	flag.StringVar(&r.version, "version", "devel", "version that the binaries report")
+	flag.StringVar(&r.to, "to", "bin/release", "output directory")
+	flag.StringVar(&r.image, "name", "duolog:latest", "image name")
 	flag.Parse()
 	err := r.run(strings.Split(*platforms, ","), *imageOnly, *try)
 	if err != nil {
@@ -49,7 +49,7 @@ func main() {
 func (r *release) run(platforms []string, imageOnly, try bool) error {
 	out, err := exec.Command("git", "log", "-1", "--format=%ct").Output()
 	if err != nil {
-		return fmt.Errorf("the time of the commit: %w", err)
+		return fmt.Errorf("reading the commit time: %w", err)
 	}
 	seconds, err := strconv.ParseInt(strings.TrimSpace(string(out)), 10, 64)
 	if err != nil {
@@ -74,7 +74,7 @@ func (r *release) run(platforms []string, imageOnly, try bool) error {
 	for _, p := range platforms {
 		system, processor, ok := strings.Cut(p, "/")
 		if !ok {
-			return fmt.Errorf("%q is not of the form OS/PROCESSOR", p)
+			return fmt.Errorf("%q is not of the form OS/ARCH", p)
 		}
 		binary, err := r.build(system, processor)
 		if err != nil {
@@ -93,13 +93,13 @@ func (r *release) run(platforms []string, imageOnly, try bool) error {
 	return tryImport()
 }
 
-// alone has a go command see this module alone, with the versions that its go.mod names.
+// noWorkspace makes a go command use only this module, with the versions in its go.mod.
 const alone = "GOWORK=off"
 
 // build compiles the binary for a platform.
 func (r *release) build(system, processor string) ([]byte, error) {
 	name := filepath.Join(r.to, "duolog.building")
-	defer func() { _ = os.Remove(name) }() // it is in the archives
+	defer func() { _ = os.Remove(name) }() // the archives contain a copy
 	c := exec.Command("go", "build", "-trimpath", "-pgo", "cmd/duolog/cpu.pprof", "-ldflags", "-s -w -X main.version="+r.version, "-o", name, "./cmd/duolog")
 	c.Env = append(os.Environ(), alone, "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 	if out, err := c.CombinedOutput(); err != nil {
@@ -108,7 +108,7 @@ func (r *release) build(system, processor string) ([]byte, error) {
 	return os.ReadFile(name)
 }
 
-// pack writes everything that there is for a platform.
+// pack writes all artifacts for a platform.
 func (r *release) pack(system, processor string, binary []byte, extras []file, imageOnly bool) error {
 	base := fmt.Sprintf("duolog_%s_%s_%s", r.version, system, processor)
 	if system == "linux" {
@@ -166,13 +166,14 @@ func (r *release) zip(prefix string, files []file) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// extras are what comes beside the binary: licence, README, an example of a settings file, completion for shells, manual pages.
+// extras returns the files shipped with the binary: license, README, example configuration, shell completions and man
+// pages.
 func (r *release) extras() ([]file, error) {
 	dir, err := os.MkdirTemp("", "duolog-release-")
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // what is left does no harm
+	defer func() { _ = os.RemoveAll(dir) }() // a leftover directory is harmless
 	tool := filepath.Join(dir, "duolog")
 	build := exec.Command("go", "build", "-tags", "manual", "-o", tool, "./cmd/duolog")
 	build.Env = append(os.Environ(), alone)
@@ -210,7 +211,7 @@ func (r *release) extras() ([]file, error) {
 	return files, err
 }
 
-// installed is where a Debian package has the binary and what comes with it.
+// installed returns the binary and the extras at their paths in a Debian package.
 func installed(binary []byte, extras []file) []file {
 	files := []file{executable("usr/bin/duolog", binary)}
 	for _, f := range extras {
@@ -230,7 +231,7 @@ func installed(binary []byte, extras []file) []file {
 		case base == "duolog.fish":
 			f.name = "usr/share/fish/vendor_completions.d/duolog.fish"
 		default:
-			continue // of no use there
+			continue // not installed on Debian
 		}
 		files = append(files, f)
 	}
@@ -240,7 +241,7 @@ func installed(binary []byte, extras []file) []file {
 func gzipped(body []byte) []byte {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
-	_, _ = w.Write(body) // memory takes everything
+	_, _ = w.Write(body) // writes to a bytes.Buffer cannot fail
 	_ = w.Close()
 	return b.Bytes()
 }

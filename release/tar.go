@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// file is one of a package.
+// file is a file in a package.
 type file struct {
-	name  string // without a slash before it; with one behind it, it is a directory
+	name  string // no leading slash; a trailing slash marks a directory
 	mode  int64
 	owner int // user and group
 	body  []byte
@@ -22,13 +22,13 @@ type file struct {
 func executable(name string, body []byte) file { return file{name: name, mode: 0o755, body: body} }
 func plain(name string, body []byte) file      { return file{name: name, mode: 0o644, body: body} }
 
-// fromDisk reads a file of the source.
+// fromDisk reads a file from the source tree.
 func fromDisk(name, source string) (file, error) {
 	body, err := os.ReadFile(source)
 	return plain(name, body), err
 }
 
-// writeTar writes files, and before each the directories that it lies in. Prefix stands before all names.
+// writeTar writes files, each preceded by its parent directories. prefix is prepended to all names.
 func writeTar(w io.Writer, prefix string, files []file, at time.Time) error {
 	out, made := tar.NewWriter(w), map[string]bool{}
 	write := func(f file) error {

@@ -12,11 +12,12 @@ import (
 	"syscall"
 )
 
-// try installs the Debian package in an empty root, where there is neither a shell nor a library, and does there what a newcomer does.
+// try installs the Debian package in an empty root, without a shell or libraries, and runs the quick-start commands
+// there.
 func (r *release) try() (err error) {
 	packages, err := filepath.Glob(filepath.Join(r.to, "*.deb"))
 	if err != nil || len(packages) != 1 {
-		return fmt.Errorf("packages are %v, %w", packages, err)
+		return fmt.Errorf("expected one package, found %v: %w", packages, err)
 	}
 	root, err := os.MkdirTemp("", "duolog-root-")
 	if err != nil {
@@ -26,7 +27,7 @@ func (r *release) try() (err error) {
 	if err := install(root, packages[0]); err != nil {
 		return err
 	}
-	// What the service would find, but on ports that are free here.
+	// Use the service's configuration, but with free ports.
 	settings := filepath.Join(root, configFile)
 	text, err := os.ReadFile(settings)
 	if err != nil {
@@ -36,7 +37,7 @@ func (r *release) try() (err error) {
 	if err := os.WriteFile(settings, text, 0o644); err != nil {
 		return err
 	}
-	for _, dir := range []string{"var/lib/duolog", "tmp"} { // systemd makes the first, and every system has the second
+	for _, dir := range []string{"var/lib/duolog", "tmp"} { // systemd creates the first, and every system has the second
 		if err := os.MkdirAll(filepath.Join(root, dir), 0o750); err != nil {
 			return err
 		}
@@ -74,7 +75,7 @@ func (r *release) try() (err error) {
 	return nil
 }
 
-// install has dpkg install a package in a root in which it knows of no other.
+// install runs dpkg to install a package in a root with an empty package database.
 func install(root, name string) error {
 	state := filepath.Join(root, "var/lib/dpkg")
 	for _, dir := range []string{"info", "updates", "triggers"} {
@@ -92,12 +93,12 @@ func install(root, name string) error {
 	return nil
 }
 
-// inside is a command of the installed binary, for which the root is all there is.
+// inside returns a command that runs the installed binary in a chroot.
 func inside(root string, args ...string) *exec.Cmd {
 	c := exec.Command("/usr/bin/duolog", args...)
 	c.Dir, c.Env = "/", []string{"PATH=/usr/bin"}
 	c.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Pdeathsig: syscall.SIGKILL}
-	if uid := os.Getuid(); uid != 0 { // who may not change the root may be root in a name space of its own
+	if uid := os.Getuid(); uid != 0 { // an unprivileged user can chroot in a new user namespace
 		c.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
 		c.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: uid, Size: 1}}
 		c.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}

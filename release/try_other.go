@@ -4,4 +4,4 @@ package main
 
 import "errors"
 
-func (r *release) try() error { return errors.New("a Debian package can be tried on Linux only") }
+func (r *release) try() error { return errors.New("a Debian package can only be tested on Linux") }
