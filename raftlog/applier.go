@@ -14,42 +14,42 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// committed is one committed entry on its way to the machine.
+// committedEntry is a committed entry that is waiting to be applied.
 type committed struct {
 	index, term uint64
 	confChange  bool
-	payload     payload // in either form
-	bundle      *bundle // who waits for it, if it was proposed here
+	payload     payload // contiguous, or prefix and body
+	bundle      *bundle // the waiting tickets, if the entry was proposed on this replica
 }
 
 type applyWork struct {
 	entries   []committed
 	responses []*raftpb.Message
-	call      func() // run between entries instead
+	call      func() // if set, runs between entries instead
 }
 
-// applier owns the machine. Works are applied in order; the library bounds the bytes that are queued.
+// applier owns the state machine. It applies work items in order; the raft library limits the queued bytes.
 type applier struct {
 	l *Log
 
 	mu    sync.Mutex
 	queue []*applyWork
-	done  bool // shall end
-	ended bool // takes no works any more
+	done  bool // stop requested
+	ended bool // stopped; accepts no more work
 	wake  notify.Signal
 
 	// Owned by the goroutine in run.
 	index, term uint64
 	time        int64
 	conf        *raftpb.ConfState
-	top         uint64 // highest replica id ever a member
+	top         uint64 // highest replica id that was ever a member
 	commands    []Applied
 	results     []any
 	hashes      hashRing
 	sinceFreeze int64 // bytes applied since the last checkpoint began
 	lastClosed  uint64
 
-	busy        atomic.Int32 // works that are queued or being applied
+	busy        atomic.Int32 // work items queued or being applied
 	unpublished atomic.Int64 // bytes applied since the newest published checkpoint was frozen
 	servedTerm  atomic.Uint64
 	logTime     atomic.Int64
@@ -86,7 +86,7 @@ func (a *applier) put(w *applyWork) {
 	a.wake.Notify()
 }
 
-// do runs f between two entries, on the applier's goroutine. It is not run if the applier has ended.
+// do runs f between two entries, on the applier's goroutine. f does not run if the applier has stopped.
 func (a *applier) do(f func()) { a.put(&applyWork{call: f}) }
 
 func (a *applier) close() {
@@ -116,7 +116,7 @@ func (a *applier) run() {
 			}
 		}
 		if len(works) > 0 {
-			a.l.inbox.wake.Notify() // the host may wait for the answers to bring new proposals
+			a.l.inbox.wake.Notify() // the host may be waiting for the results to trigger new proposals
 		}
 		if len(works) == 0 {
 			<-a.wake
@@ -124,7 +124,7 @@ func (a *applier) run() {
 	}
 }
 
-// end abandons works that were taken, those that are queued, and all that will come.
+// end abandons the given work items, the queued ones, and all later ones.
 func (a *applier) end(works []*applyWork) {
 	a.mu.Lock()
 	works = append(works, a.queue...)
@@ -133,7 +133,7 @@ func (a *applier) end(works []*applyWork) {
 	a.abandon(works)
 }
 
-// abandon answers those who wait for entries that will not be applied here.
+// abandon fails the tickets of entries that this replica will not apply.
 func (a *applier) abandon(works []*applyWork) {
 	err := a.l.Failed()
 	if err == nil {
@@ -174,7 +174,7 @@ func (a *applier) perform(w *applyWork) error {
 
 func (a *applier) applyOne(c *committed) error {
 	if c.index != a.index+1 {
-		return fmt.Errorf("entry %d follows %d at the machine", c.index, a.index)
+		return fmt.Errorf("cannot apply entry %d: last applied entry is %d", c.index, a.index)
 	}
 	size := c.payload.size()
 	switch {
@@ -188,7 +188,7 @@ func (a *applier) applyOne(c *committed) error {
 		}
 	}
 	if c.bundle == nil {
-		c.payload.memory.Release() // else the answer has done so
+		c.payload.memory.Release() // otherwise resolveBundle has released it
 	}
 	a.index, a.term = c.index, c.term
 	a.sinceFreeze += int64(size) + frameOverhead
@@ -202,30 +202,30 @@ func (a *applier) applyOne(c *committed) error {
 	return nil
 }
 
-// frameOverhead is what an entry costs a replay beside its payload.
+// frameOverhead is the replay cost of an entry in addition to its payload.
 const frameOverhead = 64
 
 func (a *applier) applyCommands(c *committed) error {
 	place, err := a.l.seg().Locate(c.index)
 	if err != nil {
-		return fmt.Errorf("place of entry %d: %w", c.index, err)
+		return fmt.Errorf("locating entry %d: %w", c.index, err)
 	}
 	e := Entry{Index: Index(c.index), Term: Term(c.term), Time: c.payload.time}
 	if c.payload.body == nil {
 		e.Time = payloadTime(c.payload.prefix)
 	}
-	e.Time = max(e.Time, a.time) // a leader's clock may have been behind its predecessor's entries
+	e.Time = max(e.Time, a.time) // a leader's clock may be behind its predecessor's entries
 	a.time = e.Time
 	a.logTime.Store(e.Time)
 	a.commands, err = c.payload.parse(a.commands[:0], place)
 	if err != nil {
-		// The same bytes are damaged in the same way everywhere; they were written so. Nothing in it is applied.
-		a.l.logger.Error("entry cannot be decoded", "index", c.index, "err", err)
+		// The entry was written malformed, so every replica fails in the same way. None of its commands is applied.
+		a.l.logger.Error("failed to decode entry", "index", c.index, "err", err)
 		a.answer(c.bundle, nil, err)
 		return nil
 	}
 	if len(a.commands) == 0 {
-		return nil // a time and nothing else: no leader of ours writes it
+		return nil // only a timestamp; duolog never writes such an entry
 	}
 	if a.commands[0].Kind >= firstOwnKind {
 		return a.applyOwn(&a.commands[0])
@@ -242,8 +242,8 @@ func (a *applier) applyCommands(c *committed) error {
 	return nil
 }
 
-// answer resolves the tickets of a bundle that was applied, and releases its memory. No other path releases it: there others may still read
-// it, and it is left to the garbage collector.
+// resolveBundle resolves the tickets of an applied bundle and releases its memory. On all other paths the memory may
+// still have readers, and is left to the garbage collector.
 func (a *applier) answer(b *bundle, results []any, err error) {
 	if b == nil {
 		return
@@ -269,7 +269,7 @@ func (a *applier) answer(b *bundle, results []any, err error) {
 	a.l.inbox.release(cost, a.l.opt.ProposalBytes)
 }
 
-// resultAt is a command's result, or err for all of them. A machine's result that is an error becomes the ticket's.
+// resultAt returns the result of command i, or err if it is set. A result that is an error becomes the ticket's error.
 func resultAt(results []any, i int, err error) any {
 	if err != nil {
 		return err
@@ -277,7 +277,7 @@ func resultAt(results []any, i int, err error) any {
 	return results[i]
 }
 
-// closedSegments tells the machine of segments that are closed and wholly applied.
+// notifyClosedSegments notifies the state machine of segments that are closed and fully applied.
 func (a *applier) closedSegments() {
 	if a.l.seg().OpenSequence() <= a.lastClosed+1 {
 		return
@@ -297,7 +297,7 @@ func segmentInfo(s segment.Info) SegmentInfo {
 	}
 }
 
-// behind says that checkpoints have fallen so far behind that appends must wait: a restart would replay too much.
+// behind reports whether checkpoints lag so far that appends must wait, because a restart would replay too much.
 func (a *applier) behind() bool { return a.unpublished.Load() > 4*a.l.opt.CheckpointBytes }
 
 func (a *applier) awaitCheckpoint() { a.saver.wait() }

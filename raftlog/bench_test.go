@@ -14,10 +14,11 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// The benchmarks here measure the log against a bare loop that does the same writes and fdatasyncs on a file of the same
-// kind, in turns within one run, and report the ratio. Absolute numbers say more about the disk than about the code.
+// These benchmarks compare the log with a bare loop that does the same writes and fdatasyncs on the same kind of file.
+// They alternate between the two within one run and report the ratio, because absolute numbers depend more on the disk
+// than on the code.
 
-// nullMachine applies nothing, so that the log alone is measured.
+// nullMachine applies nothing, so that only the log is measured.
 type nullMachine struct{ last Index }
 
 func (m *nullMachine) Apply(e *Entry, results []any)  { m.last = e.Index }
@@ -37,7 +38,7 @@ const (
 	benchSegments = 256 << 20
 )
 
-// bareLog is the least that group commit needs: a queue, one writer, one write and one fdatasync for all that gathered.
+// bareLog is a minimal group commit: a queue, one writer, and one write and fdatasync per batch.
 type bareLog struct {
 	f      vfs.File
 	size   int64
@@ -114,7 +115,7 @@ func (l *bareLog) write(body []byte) error {
 	return nil
 }
 
-// load runs writers for one turn and returns the commands that were acknowledged per second.
+// load runs writers for one round and returns the acknowledged commands per second.
 func load(b *testing.B, writers, bytes int, write func(body []byte) error) float64 {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), benchTurn)
@@ -166,7 +167,7 @@ func benchmarkRatio(b *testing.B, writers, bytes int) {
 	}
 	stop := make(chan struct{})
 	var compactor sync.WaitGroup
-	compactor.Go(func() { // keeps files coming back, as retention does
+	compactor.Go(func() { // recycles files, as retention does
 		tick := time.NewTicker(20 * time.Millisecond)
 		defer tick.Stop()
 		for {
@@ -180,7 +181,7 @@ func benchmarkRatio(b *testing.B, writers, bytes int) {
 			}
 		}
 	})
-	// Until files come back recycled, which is how both sides write from then on.
+	// Warm up until files are recycled, so that both sides overwrite existing files.
 	for log.Metrics().Bytes < 5*benchSegments {
 		load(b, 4, 1<<20, propose)
 	}
@@ -207,7 +208,7 @@ func benchmarkRatio(b *testing.B, writers, bytes int) {
 	}
 }
 
-// BenchmarkGroupCommit: the log with one voter and fsync, as a share of the bare loop.
+// BenchmarkGroupCommit measures the log with one voter and fsync, relative to the bare loop.
 func BenchmarkGroupCommit(b *testing.B) {
 	for _, c := range []struct{ writers, bytes int }{{4, 1 << 20}, {256, 1 << 10}, {1, 1 << 10}} {
 		b.Run(fmt.Sprintf("%dx%d", c.writers, c.bytes), func(b *testing.B) { benchmarkRatio(b, c.writers, c.bytes) })

@@ -6,11 +6,11 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// bootIDFile tells boots of a Linux machine apart; it changes at every start of the kernel.
+// bootIDFile holds the Linux boot id, which changes at every boot.
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
-// hostBootID reads the boot id if the log lies on this machine's disk and the system has one, and "" otherwise: then every
-// restart counts as one after a machine crash, which is the safe side.
+// hostBootID returns the boot id if the log is on a real disk and the system has one. Otherwise it returns "", and
+// every restart is conservatively treated as a machine crash.
 func hostBootID(fs vfs.FS) string {
 	if _, real := fs.(vfs.Disk); !real {
 		return ""
@@ -21,6 +21,6 @@ func hostBootID(fs vfs.FS) string {
 	}
 	defer f.Close()
 	b := make([]byte, 64)
-	n, _ := f.ReadAt(b, 0) // io.EOF: the file is shorter
+	n, _ := f.ReadAt(b, 0) // io.EOF is expected: the file is shorter
 	return strings.TrimSpace(string(b[:n]))
 }

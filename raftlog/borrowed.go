@@ -2,19 +2,20 @@ package raftlog
 
 import "github.com/duolog/duolog/internal/memory"
 
-// borrowed are the buffers that the raft library was given since the last Ready: payloads that peers have sent, and those that it read from
-// the segments. The library passes on their bytes, by which the buffers are found here again.
+// raftBuffers tracks the buffers given to the raft library since the last Ready: payloads received from peers, and
+// payloads that it read from the segments. The library passes on only the bytes, so buffers are looked up by the
+// address of their first byte.
 //
-// No buffer stays here for longer. What the library keeps until it is written comes with the next Ready and is in host.pending from then
-// on. Any other entry that it needs, it reads again.
+// No buffer stays longer than that. Entries that the library retains until they are written arrive in the next Ready
+// and are then in host.pending. The library rereads any other entry that it needs.
 type borrowed map[*byte]buffer
 
 type buffer struct {
-	memory *memory.Block // held once
-	crc    uint32        // of the payload
+	memory *memory.Block // one reference
+	crc    uint32        // checksum of the payload
 }
 
-// give notes a payload that is not empty, and takes over its memory from the caller.
+// add records a non-empty payload and takes over the caller's reference to its memory.
 func (b borrowed) give(payload []byte, crc uint32, m *memory.Block) {
 	if _, twice := b[&payload[0]]; twice {
 		m.Release()
@@ -23,7 +24,7 @@ func (b borrowed) give(payload []byte, crc uint32, m *memory.Block) {
 	b[&payload[0]] = buffer{m, crc}
 }
 
-// of finds a payload and holds its memory for the caller.
+// lookup finds a payload and acquires a reference to its memory for the caller.
 func (b borrowed) of(payload []byte) (buffer, bool) {
 	if len(payload) == 0 {
 		return buffer{}, false
@@ -33,7 +34,7 @@ func (b borrowed) of(payload []byte) (buffer, bool) {
 	return found, ok
 }
 
-// end releases all of them.
+// releaseAll releases all buffers.
 func (b borrowed) end() {
 	for _, one := range b {
 		one.memory.Release()

@@ -6,21 +6,22 @@ import (
 	"time"
 )
 
-// clock gives a leader its log time: never falling, close to the wall clock, and not led astray by one wrong clock.
+// clock provides a leader's log time, which never decreases, stays close to the wall clock, and tolerates one wrong
+// clock.
 //
-// It follows the monotonic clock from the last agreement with the wall and slews towards the wall at up to a tenth of
-// real time when they differ by less than maxStep. A larger difference is a step: backward steps are slewed too (time
-// stands slow until the wall has caught up), forward steps are taken only as far as the majority's clocks go along.
-// A lone voter is its own majority.
+// It advances with the monotonic clock. While it differs from the wall clock by less than maxStep, it slews towards it
+// at up to a tenth of real time. A larger difference is a step. Backward steps are slewed too (log time runs slow until
+// the wall clock catches up); forward steps are followed only as far as a majority of clocks agrees. A single voter is
+// its own majority.
 type clock struct {
 	self    uint64 // this replica
 	wall    func() time.Time
 	maxStep time.Duration
 
 	mu      sync.Mutex
-	last    int64     // ms, highest given
-	logged  int64     // ms, highest of an entry in the log; at most last
-	anchor  time.Time // when now was set, by the monotonic clock
+	last    int64     // highest time returned, in ms
+	logged  int64     // highest time of a log entry, in ms; at most last
+	anchor  time.Time // monotonic time at which now was set
 	now     time.Time
 	started bool
 	peers   map[uint64]peerClock
@@ -28,12 +29,12 @@ type clock struct {
 	alarm   string
 }
 
-// peerClock is a peer's clock as last heard. It runs on with the monotonic clock: a step of our own wall clock shows as a
-// difference at once, not only when the peer is heard of again.
+// peerClock is the last reading of a peer's clock. It is extrapolated with the monotonic clock, so a step of the local
+// wall clock shows immediately, not only with the peer's next message.
 type peerClock struct {
 	reading time.Time
 	heard   time.Time
-	behind  time.Time // since when an unbroken series of readings is more than maxStep behind our clock; zero: it is not
+	behind  time.Time // start of the unbroken series of readings more than maxStep behind the local clock; zero if none
 }
 
 // A reading is as old as its message, so messages that waited in a buffer while either process was paused make the peer's
@@ -41,7 +42,7 @@ type peerClock struct {
 const (
 	// skewConfirmAfter is how long a peer's readings must be behind before the alarm is raised.
 	skewConfirmAfter = 5 * time.Second
-	// maxReadingGap is the longest silence within a series of readings.
+	// maxReadingGap is the longest gap within a series of readings.
 	maxReadingGap = 2 * time.Second
 )
 
@@ -54,7 +55,7 @@ func newClock(self uint64, wall func() time.Time, maxStep time.Duration, last in
 	return &clock{self: self, wall: wall, maxStep: maxStep, last: last, logged: last, peers: map[uint64]peerClock{}}
 }
 
-// observe notes a peer's clock, if it is a voter.
+// observe records a reading of a peer's clock, if the peer is a voter.
 func (c *clock) observe(peer uint64, wallMs int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +72,7 @@ func (c *clock) observe(peer uint64, wallMs int64) {
 	c.peers[peer] = p
 }
 
-// members sets whose clocks count.
+// setVoters sets the replicas whose clocks count.
 func (c *clock) members(voters []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +84,8 @@ func (c *clock) members(voters []uint64) {
 	}
 }
 
-// floor keeps later times at or above ms: the log holds an entry of that time. It returns the highest such time so far.
+// floor records that the log holds an entry with time ms, so that later times are not lower. It returns the highest
+// such time so far.
 func (c *clock) floor(ms int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,18 +94,18 @@ func (c *clock) floor(ms int64) int64 {
 	return c.logged
 }
 
-// read returns the time for the next entry in ms, and what is wrong with this replica's clock, if anything.
+// read returns the time for the next entry in ms, and the clock alarm, if any.
 func (c *clock) read() (int64, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wall := c.wall()
 	target, known := c.believable(wall)
 	if !known {
-		// Nobody can have elected this replica yet, so this is no entry's time. It must not become the floor of later
-		// ones: a node may start with a wrong clock.
+		// This replica cannot have been elected yet, so no entry gets this time. It must not become the floor of later
+		// times, because a node may start with a wrong clock.
 		return max(c.last, wall.UnixMilli()), c.alarm
 	}
-	target = target.Round(0) // without the monotonic reading, so that differences are the wall's
+	target = target.Round(0) // strip the monotonic reading, so that differences use wall time
 	if !c.started {
 		c.now, c.started = target, true
 	} else {
@@ -111,16 +113,17 @@ func (c *clock) read() (int64, string) {
 		c.now = slew(c.now.Add(elapsed), target, elapsed, c.maxStep)
 	}
 	if logged := time.UnixMilli(c.last); c.now.Before(logged) {
-		c.now = logged // of a clock that was ahead and was corrected: time goes on from there, slower, and does not wait for the wall
+		c.now = logged // logged by a fast clock that was since corrected: continue from there at a slower rate instead of stopping
 	}
 	c.anchor = time.Now()
 	c.last = max(c.last, c.now.UnixMilli())
 	return c.last, c.alarm
 }
 
-// believable is the wall clock, or the latest time that a majority's clocks have reached if the wall is more than maxStep
-// ahead of that. Voters that were not heard of count as not having reached it; before a majority was heard of, and for a
-// replica that is no voter, nothing is known. The majority's time is used at once; the alarm waits for confirmation.
+// trustedTime returns the wall clock, or the latest time that a majority of clocks has reached if the wall clock is
+// more than maxStep ahead of that. Voters without a reading count as not having reached it. known is false until a
+// majority has been read, and on a non-voter. The majority's time is used immediately; the alarm waits for
+// confirmation.
 func (c *clock) believable(wall time.Time) (t time.Time, known bool) {
 	c.alarm = ""
 	offsets, confirmed := []time.Duration{0}, false
@@ -138,14 +141,14 @@ func (c *clock) believable(wall time.Time) (t time.Time, known bool) {
 	reached := offsets[len(offsets)-majority]
 	if reached < -c.maxStep {
 		if confirmed {
-			c.alarm = "this node's clock is " + (-reached).Round(time.Second).String() + " ahead of the majority's; their time is used"
+			c.alarm = "this node's clock is " + (-reached).Round(time.Second).String() + " ahead of the majority; using the majority's time"
 		}
 		return wall.Add(reached), true
 	}
 	return wall, true
 }
 
-// slew moves now towards target by at most a tenth of elapsed; a target that is more than maxStep ahead is jumped to.
+// slew moves now towards target by at most a tenth of elapsed. It jumps to a target that is more than maxStep ahead.
 func slew(now, target time.Time, elapsed, maxStep time.Duration) time.Time {
 	diff := target.Sub(now)
 	if diff > maxStep {

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/internal/bubble"
 )
 
-// TestClockFollowsTheMajority walks a leader's clock through steps of its wall clock.
+// TestClockFollowsTheMajority checks a leader's log time across steps of its wall clock.
 func TestClockFollowsTheMajority(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
@@ -51,7 +51,7 @@ func TestClockFollowsTheMajority(t *testing.T) {
 		time.Sleep(time.Second)
 		at(time.Since(begin), false)
 
-		skew = -time.Second // a backward step is slewed: a tenth of real time
+		skew = -time.Second // a backward step is slewed at a tenth of real time
 		peersAgreeWithRealTime()
 		time.Sleep(2 * time.Second)
 		at(time.Since(begin)-200*time.Millisecond, false)
@@ -85,8 +85,8 @@ func TestClockNeverFalls(t *testing.T) {
 	})
 }
 
-// TestTimeGoesOnAfterAWrongClock: a log has entries of next year, whose clock was corrected before the start. What waits for its time, or
-// for its end, must not wait for a year.
+// TestTimeAdvancesAfterClockCorrection uses a log with entries dated a year ahead by a clock that was corrected before
+// the restart. Delays and expirations must not stall for a year.
 func TestTimeGoesOnAfterAWrongClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newClock(1, time.Now, 5*time.Second, time.Now().AddDate(1, 0, 0).UnixMilli())
@@ -117,8 +117,8 @@ func TestLoneVoterTakesItsOwnWallClock(t *testing.T) {
 	})
 }
 
-// TestStepShowsBeforePeersAreHeardAgain: between a step of the own clock and the next message of a peer no time may be
-// given that the majority would not agree with.
+// TestClockStepDetectedBeforeNextReading checks that between a local clock step and the next peer message, the clock
+// returns no time that the majority disagrees with.
 func TestStepShowsBeforePeersAreHeardAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
@@ -135,11 +135,11 @@ func TestStepShowsBeforePeersAreHeardAgain(t *testing.T) {
 	})
 }
 
-// TestWrongClocksOfAMinority: whichever of the other voters a leader has heard of, a minority of clocks that are ahead
-// does not carry it away, and neither do learners.
+// TestWrongClocksOfAMinority checks that a minority of fast clocks cannot advance log time, whichever voters the leader
+// has readings from. Learners' clocks do not count.
 func TestWrongClocksOfAMinority(t *testing.T) {
 	for _, c := range []struct {
-		voters, ahead, right []uint64 // of whom was heard; voter 1 reads the clock and is ahead
+		voters, ahead, right []uint64 // replicas with readings; voter 1 is the local one and is ahead
 		believed             bool
 	}{
 		{voters: []uint64{1}, believed: true},
@@ -172,7 +172,8 @@ func TestWrongClocksOfAMinority(t *testing.T) {
 	}
 }
 
-// TestStartWithAWrongClock: what a node reads before it has heard of a majority is not the floor of what it gives later.
+// TestStartWithAWrongClock checks that a time read before a majority's clocks are known does not become the floor of
+// later times.
 func TestStartWithAWrongClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newClock(1, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)
@@ -186,7 +187,7 @@ func TestStartWithAWrongClock(t *testing.T) {
 	})
 }
 
-// TestClockOfNoVoter: what a replica reads before it is a voter is not the floor of what it gives as a leader.
+// TestNonVoterClock checks that a time read as a non-voter does not become the floor of the times issued as leader.
 func TestClockOfNoVoter(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newClock(9, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)

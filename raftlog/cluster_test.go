@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// These tests put one event each into a cluster that is otherwise quiet. They use the simulation's replicas, network and
-// observer, without its faults.
+// Each of these tests injects one event into an otherwise healthy cluster. They use the simulation's replicas, network
+// and ledger, without its random faults.
 
 func quietProfile(voters int) *simProfile {
 	p := newSimProfile(1)
@@ -30,7 +30,7 @@ func quietProfile(voters int) *simProfile {
 	return p
 }
 
-// runCluster runs body in a cluster on virtual time and fails if the observer has seen anything wrong.
+// runCluster runs body in a cluster on virtual time, and fails if the ledger reports a violation.
 func runCluster(t *testing.T, p *simProfile, body func(t *testing.T, w *simWorld)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
@@ -47,7 +47,7 @@ func runCluster(t *testing.T, p *simProfile, body func(t *testing.T, w *simWorld
 	})
 }
 
-// awaitLeader waits for a leader that serves.
+// awaitLeader waits for a serving leader.
 func (w *simWorld) awaitLeader(t *testing.T) (*simNode, *Log) {
 	t.Helper()
 	for range 400 {
@@ -75,7 +75,7 @@ func (w *simWorld) write(t *testing.T, l *Log, n, bytes int) {
 	}
 }
 
-// agree waits until all replicas that run have applied the same, and compares them.
+// agree waits until all running replicas have applied the same entries, and compares them.
 func (w *simWorld) agree(t *testing.T) {
 	t.Helper()
 	_, l := w.awaitLeader(t)
@@ -99,7 +99,7 @@ func (w *simWorld) agree(t *testing.T) {
 	w.ledger.settle()
 }
 
-// followers are the running replicas that do not lead.
+// followers returns the running replicas other than the leader.
 func (w *simWorld) followers() (list []*simNode) {
 	leader, _ := w.leader()
 	for _, n := range w.allNodes() {
@@ -115,7 +115,7 @@ func TestClusterReplicates(t *testing.T) {
 		runCluster(t, quietProfile(voters), func(t *testing.T, w *simWorld) {
 			_, l := w.awaitLeader(t)
 			w.write(t, l, 200, 100)
-			w.write(t, l, 3, 30<<10) // entries of their own
+			w.write(t, l, 3, 30<<10) // large enough for separate entries
 			w.agree(t)
 			for _, n := range w.followers() {
 				follower, _ := n.running()
@@ -154,12 +154,13 @@ func TestPowerLossOfTheLeaderLosesNothing(t *testing.T) {
 	})
 }
 
-// TestFollowersOfADeadLeader need not wait for its silence, and do no harm if it lives.
+// TestEarlyElectionAfterLeaderExit checks that followers do not wait for an election timeout, and that a false exit
+// report does no harm.
 func TestFollowersOfADeadLeader(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		for round := range 10 {
 			for _, n := range w.allNodes() {
-				for l, _ := n.running(); l == nil; l, _ = n.running() { // it may crash while it starts
+				for l, _ := n.running(); l == nil; l, _ = n.running() { // it may crash during startup
 					n.start()
 				}
 			}
@@ -174,7 +175,7 @@ func TestFollowersOfADeadLeader(t *testing.T) {
 				follower, _ := n.running()
 				follower.PeerExited(old.id)
 			}
-			w.sleep(400 * time.Millisecond) // none of them would have stood for election yet
+			w.sleep(400 * time.Millisecond) // shorter than the election timeout
 			leader, l := w.leader()
 			if leader == nil || dead && leader == old {
 				t.Fatalf("round %d: %v leads after %v is gone\n%s", round, leader, old, strings.Join(w.describe(), "\n"))
@@ -226,8 +227,8 @@ func TestPartitionedLeaderGrantsNoRead(t *testing.T) {
 	})
 }
 
-// TestLearnerOfAnIdleLog: nothing is written after the learner is added, so nothing triggers a checkpoint by itself.
-// (Found by simulation seed 4.)
+// TestLearnerOfAnIdleLog adds a learner and writes nothing afterwards, so no write triggers a checkpoint. (Found by
+// simulation seed 4.)
 func TestLearnerOfAnIdleLog(t *testing.T) {
 	for _, entries := range []int{0, 1, 300} {
 		t.Run(fmt.Sprint(entries), func(t *testing.T) {
@@ -258,8 +259,8 @@ func TestLearnerOfAnIdleLog(t *testing.T) {
 	}
 }
 
-// TestSnapshotBelowUncommittedEntries: one voter is gone, and the other needs a snapshot before it can help to commit what
-// the leader has at its end. (Found by simulation seed 35.)
+// TestSnapshotBelowUncommittedEntries covers a cluster in which one voter is gone and the other needs a snapshot before
+// it can help commit the leader's last entries. (Found by simulation seed 35.)
 func TestSnapshotBelowUncommittedEntries(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
@@ -275,7 +276,7 @@ func TestSnapshotBelowUncommittedEntries(t *testing.T) {
 		lost.crash(vfs.ProcessCrash)
 		_, ticket := w.propose(l, simKey{2, 1}, []byte("not committed yet"))
 		w.sleep(50 * time.Millisecond)
-		w.calmed.Store(true) // it crashes no more: who waits is answered when a majority is away for long
+		w.calmed.Store(true) // no more crashes: pending proposals fail if the quorum is lost for long
 		lagging.start()
 		if _, err := ticket.Wait(t.Context()); err != nil {
 			t.Fatalf("%v\n%s", err, strings.Join(w.describe(), "\n"))
@@ -312,11 +313,12 @@ func TestReplicaIDsAreUsedOnce(t *testing.T) {
 		if err := l.Remove(t.Context(), l.cfg.Replica); !errors.Is(err, ErrMembership) {
 			t.Fatalf("the last voter is removed: %v", err)
 		}
-		w.write(t, l, 10, 10) // alone
+		w.write(t, l, 10, 10) // as the only voter
 	})
 }
 
-// TestSecondMembershipChangeIsAnswered: while one change is not applied the library puts nothing in the place of another.
+// TestConcurrentMembershipChangeFails checks that a second change gets an error. The raft library replaces it with an
+// empty entry while the first is unapplied.
 func TestSecondMembershipChangeIsAnswered(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
@@ -372,7 +374,8 @@ func TestTransferHandsOver(t *testing.T) {
 	})
 }
 
-// TestTransferAtAnyMoment: a leader that has just counted who is in reach has forgotten them, and must find one all the same.
+// TestTransferAtAnyMoment checks that a transfer finds a target even right after a quorum check, which marks all
+// followers inactive.
 func TestTransferAtAnyMoment(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		for range 50 {
@@ -383,8 +386,8 @@ func TestTransferAtAnyMoment(t *testing.T) {
 	})
 }
 
-// TestTransferThatLeadsNowhere: a voter whose messages are lost does not take over. The leader goes on, says so in time, and can hand over
-// when the network is well again.
+// TestTransferToUnreachableVoter checks that a voter whose messages are lost does not take over. The leader continues,
+// reports the failure in time, and can transfer once the network recovers.
 func TestTransferThatLeadsNowhere(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
@@ -477,13 +480,13 @@ func TestDivergedStateIsNoticed(t *testing.T) {
 		if goodLog, _ := good.running(); goodLog.Failed() != nil || l.Failed() != nil {
 			t.Fatalf("the others say %v and %v", goodLog.Failed(), l.Failed())
 		}
-		w.sleep(10 * time.Second) // it starts again from its checkpoint, which is older, and agrees
+		w.sleep(10 * time.Second) // it restarts from its older checkpoint and converges
 		w.agree(t)
 	})
 }
 
-// TestUncleanReplicaIsRefusedAgain: in async mode a replica whose machine went down does not come back under its id, however
-// often it is started. (Found by simulation seed 17.)
+// TestUncleanReplicaStaysRejected checks that in async mode a replica whose machine crashed cannot rejoin under its id,
+// however often it is restarted. (Found by simulation seed 17.)
 func TestUncleanReplicaIsRefusedAgain(t *testing.T) {
 	p := quietProfile(3)
 	p.options.Flush = FlushAsync
@@ -492,7 +495,7 @@ func TestUncleanReplicaIsRefusedAgain(t *testing.T) {
 		w.write(t, l, 10, 10)
 		n := w.followers()[0]
 		n.crash(vfs.ProcessCrash)
-		n.start() // the machine was up
+		n.start() // only the process crashed
 		n.crash(vfs.DropUnsynced)
 		for range 3 {
 			if _, err := prepare(n.config(n.disk, newSimMachine(w.ledger, n.id), n.life)); !errors.Is(err, ErrUnclean) {
@@ -502,7 +505,8 @@ func TestUncleanReplicaIsRefusedAgain(t *testing.T) {
 	})
 }
 
-// TestLoneVoterThatGotPeersIsRefused: a lone voter may go on after its machine went down, but not if peers have come since.
+// TestUncleanLoneVoterWithNewPeersIsRejected checks that a single voter may continue after a machine crash, unless
+// peers have been added.
 func TestLoneVoterThatGotPeersIsRefused(t *testing.T) {
 	for _, peers := range []bool{false, true} {
 		p := quietProfile(1)
@@ -510,9 +514,9 @@ func TestLoneVoterThatGotPeersIsRefused(t *testing.T) {
 		runCluster(t, p, func(t *testing.T, w *simWorld) {
 			n, l := w.awaitLeader(t)
 			w.write(t, l, 10, 10)
-			n.leave(simGone) // the test takes care of it
+			n.leave(simGone) // the test manages this node itself
 			if peers {
-				n.disk.Inject(vfs.Rule{Kind: vfs.OpCreate, Name: "*.ckpt.tmp", Times: -1}) // no checkpoint may tell
+				n.disk.Inject(vfs.Rule{Kind: vfs.OpCreate, Name: "*.ckpt.tmp", Times: -1}) // keep the change out of every checkpoint
 				if err := l.AddLearner(t.Context(), 2); err != nil && !errors.Is(err, ErrUnknownOutcome) {
 					t.Fatal(err)
 				}

@@ -6,24 +6,25 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// After a start of all replicas the first to stand for election would lead, if a majority has no longer log than it has. That is safe where
-// no disk has lost anything. Where the disks are copies of different moments, another replica may have more, and it would be lost. So a
-// replica that has known no leader since it was opened waits a moment for the answers of all others, and lets one with a longer log stand.
+// After all replicas start, the first candidate wins if its log is as long as a majority's. That is safe if no disk has
+// lost data. If the disks are copies taken at different times, another replica may have more entries, which would be
+// lost. A replica that has seen no leader since it was opened therefore waits briefly for all pre-vote responses, and
+// yields to a replica with a longer log.
 const (
-	hearingTicks = 2               // between the first vote and the moment when it counts
-	hearingTime  = 5 * time.Second // since the log was opened; from then on it does not matter who has more
+	hearingTicks = 2               // delay between the first pre-vote and counting it
+	hearingTime  = 5 * time.Second // time after opening during which longer logs are preferred
 )
 
-// coldStart is how the others have answered before there was a leader. It belongs to the host.
+// coldStart tracks pre-vote responses before the first leader is known. The host owns it.
 type coldStart struct {
 	opened    time.Time
 	over      bool
-	surpassed time.Time // when another replica said last that its log is longer
+	surpassed time.Time // when another replica last reported a longer log
 	votes     []*raftpb.Message
-	wait      int // ticks until the votes count
+	wait      int // ticks until the votes are counted
 }
 
-// holds keeps a vote back, and says whether it did.
+// deferVote holds back a pre-vote and reports whether it did.
 func (h *host) holds(m *raftpb.Message) bool {
 	c := &h.cold
 	if c.over || m.GetType() != raftpb.MsgPreVoteResp {
@@ -42,7 +43,7 @@ func (h *host) holds(m *raftpb.Message) bool {
 	return true
 }
 
-// countVotes lets those count that were kept back, when their time has come. It runs once a tick.
+// countVotes delivers the deferred votes once their delay has passed. It runs once per tick.
 func (h *host) countVotes() {
 	c := &h.cold
 	if c.over {

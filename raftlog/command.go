@@ -9,30 +9,30 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// An entry's payload is its log time (8 bytes, ms, little endian) and then commands, each with a header of
-// commandHeader bytes: kind, version, length of the head (2 bytes), length of head and body (4 bytes). An entry without
+// An entry's payload is its log time (8 bytes, ms, little-endian) followed by commands. Each has a header of
+// commandHeader bytes: kind, version, head length (2 bytes), and length of head plus body (4 bytes). An entry without a
 // payload is a leader's no-op. See docs/format/entry.md.
 const (
 	timeBytes     = 8
 	commandHeader = 8
 )
 
-// Kinds of command from firstOwnKind up belong to the log itself.
+// Command kinds from firstInternalKind up are reserved for the log itself.
 const (
 	firstOwnKind  = 128
 	kindHashCheck = 128
 )
 
-// payload is an entry's bytes: prefix, then body. Only an entry of one large command has both.
+// payload is an entry's bytes: prefix, then body. Only an entry with a single large command has a body.
 type payload struct {
 	prefix, body []byte
 	crc          uint32
 	time         int64
-	memory       *memory.Block // held once, until the entry is applied, where it is used again
-	received     bool          // from the leader: it was not proposed here
+	memory       *memory.Block // one reference, held until the entry is applied; set if the memory is reused
+	received     bool          // received from the leader, not proposed locally
 }
 
-// data is what raft knows of it.
+// data returns the bytes that the raft library sees.
 func (p *payload) data() []byte {
 	if p.body != nil {
 		return p.body
@@ -42,7 +42,7 @@ func (p *payload) data() []byte {
 
 func (p *payload) size() int { return len(p.prefix) + len(p.body) }
 
-// gather is the payload as the segment writes it.
+// gather returns the payload as the buffers that the segment writes.
 func (p *payload) gather() [][]byte {
 	if p.body == nil {
 		return [][]byte{p.prefix}
@@ -56,16 +56,16 @@ func putCommandHeader(b []byte, c *Command) []byte {
 	return binary.LittleEndian.AppendUint32(b, uint32(c.Size()))
 }
 
-// bundle is the commands that travel in one entry, and who waits for them.
+// bundle is the commands of one entry, with their tickets.
 type bundle struct {
-	term    uint64 // of the entry; set when raft has placed it
-	serial  uint64 // in the order of proposing
+	term    uint64 // the entry's term; set once raft has assigned an index
+	serial  uint64 // proposal order
 	tickets []*Ticket
-	own     bool // a command of the log itself: nobody waits
+	own     bool // an internal command of the log; it has no tickets
 	payload payload
 }
 
-// single makes an entry of one large command; its body is not copied.
+// bundleLarge builds an entry from one large command without copying its body.
 func single(t *Ticket, now int64) *bundle {
 	t.command.Memory.Hold()
 	c := &t.command
@@ -79,7 +79,7 @@ func single(t *Ticket, now int64) *bundle {
 	}}
 }
 
-// pack makes an entry of small commands.
+// bundleSmall builds an entry from small commands.
 func pack(tickets []*Ticket, bytes int, now int64) *bundle {
 	block := &memory.Block{}
 	buf := block.Allocate(timeBytes + bytes)[:0]
@@ -92,7 +92,7 @@ func pack(tickets []*Ticket, bytes int, now int64) *bundle {
 	return &bundle{tickets: tickets, payload: payload{prefix: buf, time: now, crc: crc32c.Sum(buf), memory: block}}
 }
 
-// payloadTime reads the log time of a whole payload; 0 for a no-op.
+// payloadTime returns the log time of a contiguous payload, or 0 for a no-op.
 func payloadTime(b []byte) int64 {
 	if len(b) < timeBytes {
 		return 0
@@ -100,21 +100,21 @@ func payloadTime(b []byte) int64 {
 	return int64(binary.LittleEndian.Uint64(b))
 }
 
-// parseCommands cuts a whole payload that lies at place into commands, appending to into.
+// parseCommands splits a contiguous payload, stored at location, into commands and appends them to into.
 func parseCommands(into []Applied, b []byte, place Place) ([]Applied, error) {
 	if len(b) < timeBytes {
-		return into, fmt.Errorf("payload of %d bytes is shorter than its time: %w", len(b), ErrUndecodable)
+		return into, fmt.Errorf("payload of %d bytes is too short for its timestamp: %w", len(b), ErrUndecodable)
 	}
 	for at := timeBytes; at < len(b); {
 		if len(b)-at < commandHeader {
-			return into, fmt.Errorf("command header at %d is cut off: %w", at, ErrUndecodable)
+			return into, fmt.Errorf("command header at offset %d is truncated: %w", at, ErrUndecodable)
 		}
 		head := int(binary.LittleEndian.Uint16(b[at+2:]))
 		length := int(binary.LittleEndian.Uint32(b[at+4:]))
 		kind, version := b[at], b[at+1]
 		at += commandHeader
 		if length < head || len(b)-at < length {
-			return into, fmt.Errorf("command at %d claims %d bytes of %d: %w", at, length, len(b)-at, ErrUndecodable)
+			return into, fmt.Errorf("command at offset %d has length %d, but only %d bytes remain: %w", at, length, len(b)-at, ErrUndecodable)
 		}
 		into = append(into, Applied{
 			Kind: kind, Version: version,
@@ -126,7 +126,7 @@ func parseCommands(into []Applied, b []byte, place Place) ([]Applied, error) {
 	return into, nil
 }
 
-// parse cuts a payload in either form.
+// parse splits a payload, contiguous or not, into commands.
 func (p *payload) parse(into []Applied, place Place) ([]Applied, error) {
 	if p.body == nil {
 		return parseCommands(into, p.prefix, place)
@@ -140,21 +140,21 @@ func (p *payload) parse(into []Applied, place Place) ([]Applied, error) {
 	}), nil
 }
 
-// decodeEntry cuts the payload of entry e, which lies at place, into an Entry that shares its bytes, with the commands appended
-// to into. Inspectors use it; Apply gets the same.
+// decodeEntry parses the payload of e, stored at location, into an Entry that aliases its bytes; the commands are
+// appended to into. Inspection tools use it to see the same Entry as Apply.
 func decodeEntry(e *segment.Entry, place Place, into []Applied) (Entry, error) {
 	out := Entry{Index: Index(e.Index), Term: Term(e.Term), Time: e.Time}
 	var p payload
 	switch len(e.Payload) {
 	case 0:
 		return out, nil
-	case 2: // as single made it
+	case 2: // as built by bundleLarge
 		p.body = e.Payload[1]
 		fallthrough
 	case 1:
 		p.prefix = e.Payload[0]
 	default:
-		return out, fmt.Errorf("a payload in %d parts: %w", len(e.Payload), ErrUndecodable)
+		return out, fmt.Errorf("payload has %d parts: %w", len(e.Payload), ErrUndecodable)
 	}
 	var err error
 	out.Commands, err = p.parse(into, place)

@@ -24,7 +24,7 @@ func randomBytes(rng *rand.Rand, n int) []byte {
 	return b
 }
 
-// TestBundlesKeepOrderAndBounds cuts random proposals into entries and reads the commands back from the payloads.
+// TestBundlesKeepOrderAndBounds bundles random proposals into entries and parses the commands back from the payloads.
 func TestBundlesKeepOrderAndBounds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	l := testLog(Options{BundleBytes: 1000, BundleWeight: 50, RoundBytes: 20_000})
@@ -132,7 +132,7 @@ func FuzzParseCommands(f *testing.F) {
 }
 
 func TestKnownPartOfABodyIsNotReadAgain(t *testing.T) {
-	body := []byte("a head that nobody has checked, and a body that somebody has")
+	body := []byte("a head without a known checksum, and a body with one")
 	for from := range len(body) + 1 {
 		c := Command{Body: body, Checked: Checked{From: from, CRC: crc32c.Sum(body[from:])}}
 		if got, want := bodyCRC(&c), crc32c.Sum(body); got != want {
@@ -145,7 +145,8 @@ func TestKnownPartOfABodyIsNotReadAgain(t *testing.T) {
 }
 
 func TestLanesLieSideBySide(t *testing.T) {
-	// A command is its lane and a letter; lane 0 is none, and a capital one is large.
+	// Each command is written as its lane and a letter. Lane 0 means no lane, and a capital letter means a large
+	// command.
 	for proposed, want := range map[string]string{
 		"2a 1b 2c 1d":       "1b 1d 2a 2c",
 		"2a 1b 0c 2d 1e 0f": "1b 2a 0c 1e 2d 0f",

@@ -21,31 +21,33 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// A backup has of each log what a snapshot has for a new replica: a checkpoint, and the log up to its entry. It is a replica's directory
-// itself, which Verify reads. Restore makes of it the only replica of a log that goes on from there.
+// For each log, a backup holds the same data as a snapshot for a new replica: a checkpoint, and the log up to the
+// checkpoint's entry. It has the layout of a replica directory, so Verify can read it. Restore turns it into the only
+// replica of a log that continues from there.
 
-// Copy is a log as it was at one moment. Its files stay as they are until nobody has read them for ten minutes.
+// Copy is a point-in-time copy of a log. Its files are retained until they have not been read for ten minutes.
 type Copy struct {
 	ID string `json:"id"` // for ReadCopy
-	// Source says whose files these are: where it is the same, a file of the log with the same name and length has the same bytes, and a
-	// shorter one is its beginning.
+	// Source identifies the origin of the files. Between copies with the same Source, log files with the same name and
+	// length are identical, and a shorter file is a prefix of the longer one.
 	Source string       `json:"source"`
-	Index  Index        `json:"index"` // the last entry
-	Time   int64        `json:"time"`  // its log time, ms
+	Index  Index        `json:"index"` // index of the last entry
+	Time   int64        `json:"time"`  // log time of that entry, in ms
 	Files  []CopiedFile `json:"files"`
 }
 
-// CopiedFile is one file of a copy, by its name in a replica's directory.
+// CopiedFile is one file of a copy, named by its path in a replica directory.
 type CopiedFile struct {
 	Name  string `json:"name"`
 	Bytes int64  `json:"bytes"`
-	Text  []byte `json:"text,omitempty"` // all of it; nil: ReadCopy has it
+	Text  []byte `json:"text,omitempty"` // the whole content; if nil, use ReadCopy
 }
 
-// maxCopies is how many copies can be read at the same time; a further one ends the oldest.
+// maxCopies is the number of copies that can be open at once. A further copy evicts the least recently used one.
 const maxCopies = 4
 
-// Copy makes a copy that has everything that was committed before the call. Any replica can that is in touch with the leader.
+// Copy creates a copy that includes everything committed before the call. It works on any replica that can reach the
+// leader.
 func (l *Log) Copy(ctx context.Context) (*Copy, error) {
 	if err := l.ReadIndex(ctx); err != nil {
 		return nil, err
@@ -64,7 +66,7 @@ func (l *Log) Copy(ctx context.Context) (*Copy, error) {
 		return nil, err
 	}
 	var random [8]byte
-	_, _ = rand.Read(random[:]) // it does not fail
+	_, _ = rand.Read(random[:]) // cannot fail
 	c := &Copy{
 		ID: hex.EncodeToString(random[:]), Source: fmt.Sprintf("%s-%d-%d", l.cfg.UID, l.cfg.Replica, generation),
 		Index: Index(newest.Index), Time: newest.Time,
@@ -96,10 +98,10 @@ func (l *Log) Copy(ctx context.Context) (*Copy, error) {
 	return c, nil
 }
 
-// ErrCopyEnded says that a copy's files are not kept any more.
-var ErrCopyEnded = errors.New("the copy has ended, because nobody has read it for long, or for others")
+// ErrCopyExpired means that a copy's files are no longer retained.
+var ErrCopyEnded = errors.New("log copy expired: it was idle for too long or evicted by newer copies")
 
-// ReadCopy reads a copy's file. Fewer bytes than buf holds mean that the file ends there.
+// ReadCopy reads from a file of a copy. A short read means end of file.
 func (l *Log) ReadCopy(id, name string, off int64, buf []byte) (int, error) {
 	l.snaps.mu.Lock()
 	o := l.snaps.copies[id]
@@ -111,7 +113,7 @@ func (l *Log) ReadCopy(id, name string, off int64, buf []byte) (int, error) {
 	read := o.files[strings.TrimPrefix(name, strconv.Itoa(firstGeneration)+"/")]
 	l.snaps.mu.Unlock()
 	if read == nil || off < 0 {
-		return 0, fmt.Errorf("the copy has no file %q: %w", name, vfs.ErrNotExist)
+		return 0, fmt.Errorf("log copy has no file %q: %w", name, vfs.ErrNotExist)
 	}
 	return read(buf, off)
 }
@@ -125,13 +127,13 @@ func (l *Log) SuspectCopy(id, name string) error {
 		return ErrCopyEnded
 	}
 	if o.files[strings.TrimPrefix(name, strconv.Itoa(firstGeneration)+"/")] == nil {
-		return fmt.Errorf("the copy has no file %q: %w", name, vfs.ErrNotExist)
+		return fmt.Errorf("log copy has no file %q: %w", name, vfs.ErrNotExist)
 	}
-	_ = l.ReportCorruption(name, ErrCorrupt) // it returns the cause
+	_ = l.ReportCorruption(name, ErrCorrupt) // only returns the cause
 	return nil
 }
 
-// EndCopy gives a copy's files free.
+// ReleaseCopy releases a copy's files.
 func (l *Log) EndCopy(id string) {
 	l.snaps.mu.Lock()
 	defer l.snaps.mu.Unlock()
@@ -141,7 +143,7 @@ func (l *Log) EndCopy(id string) {
 	}
 }
 
-// restorer is a log without goroutines, to make a directory.
+// offlineLog returns a Log without goroutines, for building a directory.
 func restorer(cfg Config) *Log {
 	l := &Log{cfg: cfg, opt: cfg.Options.WithDefaults(), logger: cfg.Logger}
 	if l.opt.BootID == "" {
@@ -151,8 +153,8 @@ func restorer(cfg Config) *Log {
 	return l
 }
 
-// Restore makes of a copy, whose files are in cfg.Dir, the directory of cfg.Replica, which is the only member of its log from then on. The
-// next leader's term is above term. Every byte is checked.
+// Restore turns a copy, whose files are in cfg.Dir, into the directory of cfg.Replica, which becomes the log's only
+// member. The next leader's term is above term. Every byte is verified.
 func Restore(cfg Config, term Term) error {
 	l := restorer(cfg)
 	dir := l.generationDir(firstGeneration)
@@ -197,16 +199,16 @@ func Restore(cfg Config, term Term) error {
 	return errors.Join(err, seg.Close(), cfg.FS.SyncDir(dir), l.switchTo(firstGeneration))
 }
 
-// State is a machine's state, to begin a log with.
+// State is the state machine state from which a new log starts.
 type State struct {
-	Index   Index // the log goes on behind it
+	Index   Index // the log continues after this index
 	Term    Term
 	Time    int64
 	Hash    uint64
 	Records func(emit func(key, value []byte) error) error
 }
 
-// Found makes the directory of a log that begins with a state, with cfg.Replica as its only member.
+// Create creates the directory of a log that starts from a state, with cfg.Replica as its only member.
 func Found(cfg Config, s State) error {
 	l := restorer(cfg)
 	if err := cfg.FS.MkdirAll(cfg.Dir); err != nil {

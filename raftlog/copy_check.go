@@ -32,7 +32,7 @@ func NewCopyChecker(fs vfs.FS, dir string, c *Copy) (*CopyChecker, error) {
 	name := path.Join(strconv.Itoa(firstGeneration), ckptPrefix, checkpoint.ManifestName(uint64(c.Index)))
 	i := slices.IndexFunc(c.Files, func(f CopiedFile) bool { return f.Name == name })
 	if i < 0 {
-		return nil, fmt.Errorf("the copy has no checkpoint at entry %d", c.Index)
+		return nil, fmt.Errorf("log copy has no checkpoint at entry %d", c.Index)
 	}
 	manifest := c.Files[i].Text
 	meta, err := checkpoint.ReadManifest(manifest)
@@ -73,7 +73,7 @@ func (c *CopyChecker) File(name string) (err error) {
 		return fmt.Errorf("%s is of an unknown kind and cannot be verified; use the node's version of duolog", name)
 	}
 	if err != nil {
-		return err // it has a position, which the checksum of the whole file cannot give
+		return err // this error has a position, which a whole-file checksum cannot give
 	}
 	return sealed.Check(c.fs, file, uid)
 }

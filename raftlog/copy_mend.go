@@ -10,18 +10,18 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// Donor is the copy of another replica, from which single entries are taken.
+// Donor is another replica's copy, from which individual entries are taken for a repair.
 type Donor struct {
 	Copy *Copy
 	// Fetch returns all bytes of a file, unverified.
 	Fetch func(*CopiedFile) ([]byte, error)
 
-	name string // of the segment that was fetched last
+	name string // name of the most recently fetched segment
 	data []byte
 }
 
-// segmentOf returns the last segment of a copy that begins at or before an entry, and the last entry before the next
-// one.
+// segmentOf returns the last segment of a copy that starts at or before index, and the last index before the next
+// segment.
 func (c *Copy) segmentOf(index uint64) (file *CopiedFile, last uint64) {
 	for i := range c.Files {
 		first, ok := segment.FirstEntry(c.Files[i].Name)
@@ -40,7 +40,7 @@ func (c *Copy) segmentOf(index uint64) (file *CopiedFile, last uint64) {
 func (d *Donor) entry(uid UID, index uint64) (Frame, error) {
 	file, last := d.Copy.segmentOf(index)
 	if file == nil || index > last {
-		return Frame{}, errors.New("another replica has no segment with the entry")
+		return Frame{}, errors.New("donor replica has no segment with the entry")
 	}
 	if d.name != file.Name {
 		data, err := d.Fetch(file)
@@ -51,13 +51,13 @@ func (d *Donor) entry(uid UID, index uint64) (Frame, error) {
 	}
 	f, ok := segment.FindEntry(uid, d.name, d.data, index)
 	if !ok {
-		return f, errors.New("the entry is corrupt on another replica, too")
+		return f, errors.New("entry is also corrupt on the donor replica")
 	}
 	return f, nil
 }
 
-// MendSegment returns a corrupt segment of copy c with its damaged entries taken from other replicas. Segments differ
-// between replicas, but an entry with the same index and term is the same on all of them.
+// RepairSegment returns a corrupt segment of copy c with its corrupt entries replaced from other replicas. Segment
+// files differ between replicas, but an entry with the same index and term is identical on all of them.
 func (k *CopyChecker) MendSegment(c *Copy, name string, donors []*Donor) ([]byte, error) {
 	data, err := vfs.ReadFile(k.fs, path.Join(k.dir, name), math.MaxUint32)
 	if err != nil {
@@ -69,9 +69,9 @@ func (k *CopyChecker) MendSegment(c *Copy, name string, donors []*Donor) ([]byte
 		failed := errors.New("no other replica is available")
 		for _, d := range donors {
 			f, err := d.entry(k.meta.UID, h.Index)
-			// With its header lost, the entry is only known if no leader can have changed in between.
+			// If the header is lost, the entry is identified only if the term cannot have changed in between.
 			if err == nil && (f.Term != h.Term || h.Payload != nil && f.Check != h.Check) {
-				err = fmt.Errorf("another replica has the entry with term %d", f.Term)
+				err = fmt.Errorf("donor replica has the entry with term %d", f.Term)
 			}
 			if failed = err; err == nil {
 				h.Type, h.Time = f.Type, f.Time

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// fetch brings a copy's files into the directory of a new replica, while the log goes on.
+// fetch downloads a copy's files into the directory of a new replica while the log keeps running.
 func fetch(t *testing.T, l *Log, c *Copy, fs vfs.FS) {
 	t.Helper()
 	for _, f := range c.Files {
@@ -29,8 +29,8 @@ func fetch(t *testing.T, l *Log, c *Copy, fs vfs.FS) {
 	}
 }
 
-// TestCopy: a copy has what was stored before it and nothing of what came later, also when the log has dropped its segments meanwhile.
-// Restored, it is a log that goes on.
+// TestCopy checks that a copy holds exactly the entries stored before it, even if the log has since dropped their
+// segments, and that the restored log accepts new entries.
 func TestCopy(t *testing.T) {
 	l, m := openLone(t, vfs.NewMemory())
 	defer closeLog(t, l)

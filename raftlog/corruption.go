@@ -23,13 +23,13 @@ import (
 // those that are corrupt, and drives their repair. Because it verifies first, readers may report liberally: a file
 // that was removed under a reader, or a transient read error, has no consequences.
 
-// IsCorrupt reports whether err says that a segment, pack, checkpoint or sealed file does not hold what was written.
+// IsCorrupt reports whether err means that a segment, pack, checkpoint or sealed file is corrupt.
 func IsCorrupt(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, packs.ErrDamaged) || errors.Is(err, sealed.ErrDamaged) ||
 		errors.Is(err, checkpoint.ErrDamaged)
 }
 
-// suspects are the files that wait for verification, by their names within a generation.
+// suspects are the files awaiting verification, by name within a generation.
 type suspects struct {
 	mu    sync.Mutex
 	names map[string]bool // guarded by mu
@@ -59,13 +59,13 @@ func nameInGeneration(file string) string {
 	return path.Join(path.Base(path.Dir(file)), path.Base(file))
 }
 
-// ReportCorruption tells the log that one of its files seems corrupt. It does not block. In the background the log
-// verifies the file; if it is corrupt, the log records and logs file and position, hands over leadership, and repairs
-// the file from another replica. A report about a sound or deleted file has no effect.
+// ReportCorruption reports that one of the log's files appears to be corrupt. It does not block. The log verifies the
+// file in the background. If it is corrupt, the log records and logs the file and position, transfers leadership, and
+// repairs the file from another replica. A report about an intact or deleted file has no effect.
 //
-// Only the last two elements of file count, so it may be a path on disk or a CopiedFile.Name. The result is cause,
-// extended by the offline repair command if this replica is the only one. The log's own read methods and the files of
-// Files report by themselves; callers need this method for checksums that they verify themselves.
+// Only the last two elements of file are used, so it may be a path on disk or a CopiedFile.Name. The result is cause,
+// with the offline repair command added if this is the only replica. The log's own read methods and the files of Files
+// report corruption themselves; callers need this method only for checksums that they verify.
 func (l *Log) ReportCorruption(file string, cause error) error {
 	if name := nameInGeneration(file); !l.opt.Integrity.known(l.cfg.Dir, name) {
 		l.suspects.add(name)
@@ -76,7 +76,7 @@ func (l *Log) ReportCorruption(file string, cause error) error {
 	return cause
 }
 
-// Advise extends a corruption error of a log without other replicas by what the operator has to do.
+// Advise adds the offline repair command to a corruption error of a log without other replicas.
 func (in *Integrity) Advise(err error) error {
 	if !IsCorrupt(err) || in.OfflineRepair == "" || strings.Contains(err.Error(), in.OfflineRepair) {
 		return err
@@ -84,7 +84,7 @@ func (in *Integrity) Advise(err error) error {
 	return fmt.Errorf("%w; no other replica exists: stop the node and run `%s`", err, in.OfflineRepair)
 }
 
-// reportSegment passes on the result of a read from the segments, and reports corruption.
+// reportSegment returns the error of a segment read, and reports it if it indicates corruption.
 func (l *Log) reportSegment(err error) error {
 	if err == nil {
 		return nil
@@ -109,19 +109,19 @@ func (l *Log) UID() UID { return l.cfg.UID }
 // Corrupt reports whether this replica has a corrupt file that is not repaired yet.
 func (l *Log) Corrupt() bool { return len(l.opt.Integrity.Of(l.cfg.Dir)) > 0 }
 
-// Bounds of the time between two attempts to repair.
+// Bounds of the backoff between repair attempts.
 const (
 	firstRepairRetry = 500 * time.Millisecond
 	lastRepairRetry  = 30 * time.Second
 )
 
-// watchCorruption is the goroutine that responds to corruption. It has no timer while there is none.
+// watchCorruption is the goroutine that handles corruption. It runs no timer while no file is corrupt.
 func (l *Log) watchCorruption() {
 	for delay := firstRepairRetry; l.ctx.Err() == nil; {
 		changed := l.LeaderChanged()
 		l.reconfirm()
 		for _, name := range l.suspects.take() {
-			_ = l.confirm(name) // it is recorded
+			_ = l.confirm(name) // confirm records the result
 		}
 		var retry <-chan time.Time
 		if l.Corrupt() {
@@ -170,7 +170,7 @@ func (l *Log) confirm(name string) error {
 	case IsCorrupt(err):
 		l.recordCorruption(file, err, l.loneVoter())
 	default:
-		l.logger.Warn("cannot verify a file", "file", file, "err", err)
+		l.logger.Warn("failed to verify file", "file", file, "err", err)
 	}
 	return err
 }
@@ -217,13 +217,13 @@ func (l *Log) storedFiles() (names []string) {
 	return names
 }
 
-// FileChecker is a Machine that can name the position of corruption in one of the files that it keeps in Log.Files.
+// FileChecker is a Machine that can locate corruption within the files that it keeps in Log.Files.
 type FileChecker interface {
 	CheckFile(fs vfs.FS, file string, uid UID) error
 }
 
-// verifyFile reads all of one of storedFiles through fs. A file that is missing or unreadable is corrupt, unless the
-// log no longer has it.
+// verifyFile reads one of storedFiles completely through fs. A missing or unreadable file is corrupt, unless the log
+// has since deleted it.
 func (l *Log) verifyFile(fs vfs.FS, name string) (err error) {
 	f, uid := l.files.Load(), [16]byte(l.cfg.UID)
 	file := path.Join(l.generationDir(f.generation), name)
@@ -252,7 +252,7 @@ func (l *Log) verifyFile(fs vfs.FS, name string) (err error) {
 	return err
 }
 
-// locate looks for the position of the corruption in a sealed file, whose own checksum covers all of it.
+// locate finds the position of the corruption in a sealed file, whose own checksum covers only the whole file.
 func (l *Log) locate(fs vfs.FS, sub, file string) error {
 	if sub == mergedDir+"/" {
 		return packs.CheckMerged(fs, file, l.cfg.UID)

@@ -1,36 +1,36 @@
-// Package raftlog keeps a replicated, segmented log and the state that it determines. It is the raft library's only
-// home: shards and the metadata quorum both run on it, alone or with peers.
+// Package raftlog implements a replicated, segmented log and the state machine on top of it. It is the only package
+// that uses the raft library. Both shards and the metadata quorum run on it, with one replica or several.
 //
-// # What it owns
+// # Responsibilities
 //
-// The order of commands, their durability and their replication; the checkpoints of the machine's state; membership; log
-// time. The machine (Machine) owns what the commands mean.
+// The package owns the order, durability and replication of commands, checkpoints of the state machine, membership, and
+// log time. The state machine (Machine) defines what commands mean.
 //
 // # Lifecycle
 //
 //	log, err := raftlog.Open(raftlog.Config{FS: fs, Dir: dir, UID: uid, Replica: 1, Bootstrap: []raftlog.ReplicaID{1}, Machine: m})
-//	ticket := log.Propose(raftlog.Command{Kind: 1, Head: head, Body: body}) // never blocks; order of calls is order in the log
-//	result, err := ticket.Wait(ctx)                                         // what Machine.Apply answered
-//	err = log.ReadIndex(ctx)                                                // a barrier before a read that must be current
-//	err = log.Pack(sequence, choose, done)                                  // what is still needed of a segment, before Compact drops it
+//	ticket := log.Propose(raftlog.Command{Kind: 1, Head: head, Body: body}) // never blocks; call order is log order
+//	result, err := ticket.Wait(ctx)                                         // the result of Machine.Apply
+//	err = log.ReadIndex(ctx)                                                // barrier before a linearizable read
+//	err = log.Pack(sequence, choose, done)                                  // saves a segment's live data before Compact
 //	err = log.Close()
 //
-// # How a command becomes durable
+// # Write path
 //
-// Propose puts it into an inbox. The host goroutine takes what has gathered there, but only while no append is in
-// flight, bundles small commands into entries of about 64 KiB, and gives the raft library an 8-byte ticket for each
-// entry; the payload takes the ticket's place when the library hands the entry out. The writer writes the entries and
-// syncs once, the host learns that they are stable, the library says what is committed, the applier applies it and
-// resolves the tickets. A ticket whose index is applied under another term was not stored: the leader proposes its
-// commands again, anybody else answers ErrNotLeader.
+// Propose puts a command into an inbox. While no append is in flight, the host goroutine drains the inbox, bundles
+// small commands into entries of about 64 KiB, and gives the raft library an 8-byte placeholder for each entry. The
+// payload replaces the placeholder when the library hands the entry out. The writer writes the entries and syncs once,
+// the host reports them as stable, the library reports the commit index, and the applier applies the entries and
+// resolves the tickets. If a ticket's index is applied with a different term, its command was not stored: the leader
+// proposes it again, and any other replica returns ErrNotLeader.
 //
-// # Whose memory an entry is
+// # Memory ownership
 //
-// The memory of an entry is used again when all have released it who hold it: the host and the applier until the entry is applied, the
-// cache of the newest entries, readers of that, and messages until the transport has sent them. The raft library keeps the bytes of entries,
-// too, but never looks at them: see borrowed.
+// An entry's memory is reference-counted and reused once all holders have released it: the host and the applier until
+// the entry is applied, the cache of recent entries, readers of that cache, and messages until the transport has sent
+// them. The raft library also retains entry bytes but never reads them; see raftBuffers.
 //
-// The memory of an entry that was replaced by another one is left to the garbage collector.
+// The memory of an overwritten entry is left to the garbage collector.
 //
 // # Corruption
 //
@@ -38,8 +38,8 @@
 // transport is a RepairTransport. The owner reopens the log when ReplacementReady says so, and calls Repair when Open
 // or the log fails with an error for which IsCorrupt holds.
 //
-// # What it does not do
+// # Non-goals
 //
-// It knows no messages, topics or clients, opens no sockets (Transport does) and never replays more than about
-// Options.CheckpointBytes at a start.
+// The package knows nothing about records, topics or clients, and opens no sockets (Transport does). At startup it
+// never replays more than about Options.CheckpointBytes.
 package raftlog

@@ -5,19 +5,19 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// earlyElectionTicks lie between the candidacies of two followers whose leader is gone, so that they don't split the votes.
+// earlyElectionTicks staggers the campaigns of followers whose leader has exited, to avoid a split vote.
 const earlyElectionTicks = 4
 
-// earlyElection is what a follower does about a leader that is gone. It belongs to the host.
+// earlyElection is a follower's state for campaigning after its leader has exited. The host owns it.
 type earlyElection struct {
-	last uint64 // the leader, or the last one: another follower may have known earlier that it is gone, and asked for a vote
-	gone bool   // its process has ended, and nobody leads since
-	wait int    // ticks until this replica stands for election
+	last uint64 // current or last leader; another follower may notice the exit first and request a vote
+	gone bool   // the leader's process has exited, and there is no new leader
+	wait int    // ticks until this replica campaigns
 }
 
-// PeerExited tells the log that a peer's process seems to have ended. If that peer led, its followers don't wait for an election time-out:
-// the voter with the lowest id stands for election at once, and the next one if that fails. A leader that is alive after all loses its
-// leadership. That costs an election, and no entry.
+// PeerExited reports that a peer's process appears to have exited. If that peer was the leader, its followers do not
+// wait for an election timeout: the voter with the lowest id campaigns immediately, and the next one if that fails. If
+// the leader is in fact alive, it loses its leadership, which costs an election but no entries.
 func (l *Log) PeerExited(id ReplicaID) {
 	l.inbox.call(func() { l.host.peerGone(uint64(id)) })
 }
@@ -36,7 +36,7 @@ func (h *host) peerGone(id uint64) {
 	h.standEarly()
 }
 
-// standEarly stands for election when it is this replica's turn.
+// campaignEarly campaigns when it is this replica's turn.
 func (h *host) standEarly() {
 	switch {
 	case !h.early.gone:
@@ -46,7 +46,7 @@ func (h *host) standEarly() {
 		h.early.wait--
 	default:
 		h.early.gone = false
-		// What a leader says that hands over: the others vote though they have heard of the old leader a moment ago.
+		// Simulate a leadership transfer, so that the others vote even though they recently heard from the old leader.
 		h.step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum()})
 	}
 }

@@ -7,46 +7,48 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// Errors of a log. Those that a Ticket returns say whether the command was stored.
+// Errors of a log. Those that a Ticket returns indicate whether the command was stored.
 var (
-	// ErrClosed says that the log is closed or closing. A ticket that returns it was not stored.
-	ErrClosed = errors.New("the log is closed")
-	// ErrNotLeader says that this replica does not lead. A ticket that returns it was definitely not stored.
-	ErrNotLeader = errors.New("this replica does not lead the log")
-	// ErrUnknownOutcome says that nobody here can tell whether the command was, or will be, stored.
-	ErrUnknownOutcome = errors.New("the command's outcome is unknown: it may or may not be stored")
-	// ErrNoMajority says that there has been no leader for so long that most replicas must be out of reach (Options.NoMajorityAfter). It is
-	// ErrNotLeader, too.
-	ErrNoMajority = errors.New("no majority of the log's replicas is in reach")
-	// ErrMajorityLost is ErrNoMajority for a command that this replica had put into its log while it led: it is ErrUnknownOutcome.
-	ErrMajorityLost = fmt.Errorf("%w: a majority of the log's replicas is out of reach since it was written here", ErrUnknownOutcome)
-	// ErrFull says that the proposals in memory reached Options.ProposalBytes. The command was not stored.
-	ErrFull = errors.New("the log's proposal budget is used up")
-	// ErrTooLarge says that one command is larger than Options.CommandBytes. It was not stored.
-	ErrTooLarge = errors.New("the command is larger than the log accepts")
-	// ErrFailed says that a write or sync failed, or that a broken invariant was found: the replica has stopped for good.
-	ErrFailed = errors.New("the replica has stopped after a failure")
-	// ErrDiverged says that two replicas that applied the same entries computed different states.
-	ErrDiverged = errors.New("the replica's state differs from the leader's")
-	// ErrUnclean says that the replica may have lost log that it acknowledged; it must not rejoin under its id.
-	ErrUnclean = errors.New("the log is older than what this node has told the others: its directory comes from a copy, or its disk has lost writes")
-	// ErrForeign says that the directory belongs to another log or replica.
-	ErrForeign = errors.New("the directory belongs to another log")
-	// ErrReplaced says that the directory belongs to an older replica of the same log. It is ErrForeign, too.
-	ErrReplaced = fmt.Errorf("%w: another replica has taken its place", ErrForeign)
-	// ErrUndecodable is the result of a command that a replica cannot decode; it is the same on all of them.
-	ErrUndecodable = errors.New("the command cannot be decoded")
-	// ErrCorrupt says that bytes which were durable are damaged or missing; the error names file and place.
+	// ErrClosed means that the log is closed or closing. The command was not stored.
+	ErrClosed = errors.New("log is closed")
+	// ErrNotLeader means that this replica is not the leader. The command was definitely not stored.
+	ErrNotLeader = errors.New("replica is not the leader")
+	// ErrUnknownOutcome means that this replica cannot determine whether the command was, or will be, stored.
+	ErrUnknownOutcome = errors.New("outcome unknown: the command may or may not be stored")
+	// ErrNoMajority means that there has been no leader for Options.NoMajorityAfter, so a majority of replicas is
+	// presumably unreachable. It also matches ErrNotLeader.
+	ErrNoMajority = errors.New("no quorum: a majority of replicas is unreachable")
+	// ErrMajorityLost is ErrNoMajority for a command that this replica appended while it was the leader. It matches
+	// ErrUnknownOutcome.
+	ErrMajorityLost = fmt.Errorf("%w: quorum was lost after the command was appended", ErrUnknownOutcome)
+	// ErrFull means that the proposals in memory have reached Options.ProposalBytes. The command was not stored.
+	ErrFull = errors.New("proposal memory limit reached")
+	// ErrTooLarge means that a command exceeds Options.CommandBytes. It was not stored.
+	ErrTooLarge = errors.New("command exceeds the size limit of the log")
+	// ErrFailed means that a write or sync failed, or that an invariant was violated. The replica has stopped
+	// permanently.
+	ErrFailed = errors.New("replica stopped after a failure")
+	// ErrDiverged means that two replicas computed different states from the same entries.
+	ErrDiverged = errors.New("replica state diverged from the leader's")
+	// ErrUnclean means that the replica may have lost acknowledged entries. It must not rejoin under the same id.
+	ErrUnclean = errors.New("log is missing entries that this node acknowledged: its directory was restored from a copy, or its disk lost writes")
+	// ErrWrongLog means that the directory belongs to another log or replica.
+	ErrForeign = errors.New("directory belongs to another log")
+	// ErrReplaced means that the directory belongs to an older replica of the same log. It also matches ErrWrongLog.
+	ErrReplaced = fmt.Errorf("%w: the replica has been replaced", ErrForeign)
+	// ErrUndecodable is the result of a command that cannot be decoded. All replicas get the same result.
+	ErrUndecodable = errors.New("cannot decode command")
+	// ErrCorrupt means that durable data is corrupt or missing. The error names the file and position.
 	ErrCorrupt = segment.ErrCorrupt
-	// ErrCompacted says that an entry, or a segment, is not kept any more.
+	// ErrCompacted means that an entry or segment has been deleted.
 	ErrCompacted = segment.ErrCompacted
-	// ErrMembership says that a membership change was refused.
-	ErrMembership = errors.New("the membership change is refused")
+	// ErrMembership means that a membership change was rejected.
+	ErrMembership = errors.New("membership change rejected")
 )
 
-// NotLeaderError is ErrNotLeader with the leader that this replica knows of.
+// NotLeaderError is ErrNotLeader with the leader known to this replica.
 type NotLeaderError struct {
-	Leader     ReplicaID // 0: none known
+	Leader     ReplicaID // 0 if unknown
 	NoMajority bool      // see ErrNoMajority
 }
 
@@ -55,12 +57,12 @@ func (e *NotLeaderError) Error() string {
 		return ErrNoMajority.Error()
 	}
 	if e.Leader == 0 {
-		return "this replica does not lead the log; no leader is known"
+		return "replica is not the leader; the leader is unknown"
 	}
-	return fmt.Sprintf("this replica does not lead the log; replica %d does", e.Leader)
+	return fmt.Sprintf("replica is not the leader; the leader is replica %d", e.Leader)
 }
 
-// Is makes errors.Is(err, ErrNotLeader) true, and that of ErrNoMajority where it is so.
+// Is matches ErrNotLeader, and ErrNoMajority if NoMajority is set.
 func (e *NotLeaderError) Is(target error) bool {
 	return target == ErrNotLeader || target == ErrNoMajority && e.NoMajority
 }

@@ -2,14 +2,14 @@ package raftlog
 
 import "github.com/duolog/duolog/raftlog/internal/segment"
 
-// injectedFaults are deliberate faults that the simulation must detect. They are set in its tests alone.
+// injectedFaults are deliberate bugs that the simulation must detect. Only its tests set them.
 type injectedFaults struct {
-	ackBeforeSync bool // acknowledgements of entries leave before the sync
-	trustPeers    bool // a leader that counts on more log than there is gets no notice
-	forgetVote    bool // a term or vote that comes without entries is not written
+	ackBeforeSync bool // acknowledge entries before they are synced
+	trustPeers    bool // ignore a leader that assumes more entries than this replica has
+	forgetVote    bool // do not write a term or vote that arrives without entries
 }
 
-// vote drops a hard state that a sound log would persist.
+// vote returns the hard state to persist, or nil if forgetVote drops it.
 func (b *injectedFaults) vote(work *appendWork) *segment.HardState {
 	if b.forgetVote && len(work.entries) == 0 {
 		return nil

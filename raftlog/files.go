@@ -17,19 +17,19 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// A replica's directory holds generations: numbered directories with segments (log), checkpoints (ckpt), what is left of earlier segments
-// (packs), and what the machine keeps beside the log (files). The file current names the one in use, and whose log it is. Creating a replica and
-// taking in a snapshot both prepare a whole generation and then switch current by a rename: a crash leaves the old one or the new one, never a
-// mixture.
+// A replica's directory holds generations: numbered directories with segments (log), checkpoints (ckpt), the live data
+// of deleted segments (packs), and the state machine's own files (files). The file "current" names the generation in
+// use and the log it belongs to. Creating a replica and installing a snapshot both prepare a complete generation and
+// then switch "current" with a rename, so a crash leaves the old or the new generation, never a mixture.
 const currentFile = "current"
 
-// files is one generation, open.
+// files holds the open files of one generation.
 type files struct {
 	generation int
 	seg        *segment.Log
 	ckpt       *checkpoint.Store
 	packs      *packs.Set
-	merged     *sealed.Dir // packs of several segments
+	merged     *sealed.Dir // packs that cover several segments
 	machine    *sealed.Dir
 }
 
@@ -39,14 +39,14 @@ func (f *files) abandon() {
 	f.close()
 }
 
-// close closes all but the segments.
+// close closes everything except the segments.
 func (f *files) close() {
 	f.packs.Close()
 	f.merged.Close()
 	f.machine.Close()
 }
 
-// sealed are the directories whose files go with a snapshot as they are, by their names.
+// sealed returns, by name, the directories whose files a snapshot copies unchanged.
 func (f *files) sealed() map[string]*sealed.Dir {
 	return map[string]*sealed.Dir{mergedDir: f.merged, filesDir: f.machine}
 }
@@ -57,8 +57,9 @@ func (l *Log) ckpt() *checkpoint.Store { return l.files.Load().ckpt }
 
 func (l *Log) packs() *packs.Set { return l.files.Load().packs }
 
-// Files is where the machine keeps files of its own that belong to the log: they go with snapshots and backups. A snapshot that is taken in
-// brings others, in another Dir, before Machine.Restore is called; the one from before is closed soon after.
+// Files returns the directory for the state machine's own files, which are included in snapshots and backups.
+// Installing a snapshot switches to a new Dir before Machine.Restore is called; the previous Dir is closed soon
+// afterwards.
 func (l *Log) Files() *sealed.Dir { return l.files.Load().machine }
 
 func (l *Log) generationDir(n int) string { return path.Join(l.cfg.Dir, strconv.Itoa(n)) }
@@ -77,18 +78,18 @@ func (l *Log) segmentOptions(generation int) segment.Options {
 	return o
 }
 
-// wholeBlocks rounds up to what a segment's size may be.
+// wholeBlocks rounds bytes up to a valid segment size.
 func wholeBlocks(bytes int64) int64 {
 	const block = 4 << 10
 	return (bytes + block - 1) / block * block
 }
 
-// openFiles opens the current generation, or makes the first one.
+// openFiles opens the current generation, or creates the first one.
 func (l *Log) openFiles() error {
 	if err := l.cfg.FS.MkdirAll(l.cfg.Dir); err != nil {
 		return err
 	}
-	if err := l.cfg.FS.SyncDir(path.Dir(l.cfg.Dir)); err != nil { // it may be new, or new and not yet durable
+	if err := l.cfg.FS.SyncDir(path.Dir(l.cfg.Dir)); err != nil { // the directory may be new, or not yet durable
 		return err
 	}
 	n, err := l.readCurrent()
@@ -101,7 +102,8 @@ func (l *Log) openFiles() error {
 	if err != nil {
 		return err
 	}
-	// A killed process may have renamed the file without having synced that: what is built on it must not outlive it.
+	// A killed process may have renamed the file without syncing the rename. Make it durable before anything depends on
+	// it.
 	if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil {
 		return err
 	}
@@ -109,14 +111,14 @@ func (l *Log) openFiles() error {
 	if err != nil {
 		return err
 	}
-	l.dropGenerationsBut(n) // not before: the number has no checksum, and a wrong one would delete the replica
+	l.dropGenerationsBut(n) // not earlier: the number has no checksum, and a wrong one would delete the replica
 	if err := l.reopen(n, ckpt); err != nil {
 		return err
 	}
-	return l.noteFlush(l.opt.Flush) // all that was found is on disk now
+	return l.noteFlush(l.opt.Flush) // all recovered data is durable at this point
 }
 
-// readCurrent returns the generation in use and refuses another log's or replica's directory.
+// readCurrent returns the generation in use. It rejects the directory of another log or replica.
 func (l *Log) readCurrent() (int, error) {
 	id, err := readIdentity(l.cfg.FS, path.Join(l.cfg.Dir, currentFile))
 	if err != nil {
@@ -147,7 +149,7 @@ func readIdentity(fs vfs.FS, name string) (Identity, error) {
 	_, err = fmt.Sscanf(string(b), identityFormat, &uid, &id.Replica, &id.Generation)
 	raw, hexErr := hex.DecodeString(uid)
 	if err != nil || hexErr != nil || len(raw) != len(id.UID) {
-		return Identity{}, fmt.Errorf("%s cannot be understood: %q", name, b)
+		return Identity{}, fmt.Errorf("cannot parse %s: %q", name, b)
 	}
 	copy(id.UID[:], raw)
 	return id, nil
@@ -159,7 +161,7 @@ func (l *Log) switchTo(generation int) error {
 	return l.withSpace(func() error { return vfs.ReplaceFile(l.cfg.FS, path.Join(l.cfg.Dir, currentFile), []byte(text)) })
 }
 
-// dropGenerationsBut removes what an interrupted creation or snapshot left. Failing to costs space only.
+// dropGenerationsExcept removes the leftovers of an interrupted creation or snapshot. A failure only wastes space.
 func (l *Log) dropGenerationsBut(keep int) {
 	names, err := l.cfg.FS.List(l.cfg.Dir)
 	if err != nil {
@@ -172,7 +174,7 @@ func (l *Log) dropGenerationsBut(keep int) {
 		}
 		if n == keep+1 {
 			if _, err := l.cfg.FS.Size(path.Join(l.cfg.Dir, name, "incoming")); err == nil {
-				continue // a snapshot whose pull can go on
+				continue // a snapshot download that can resume
 			}
 		}
 		_ = l.cfg.FS.RemoveAll(path.Join(l.cfg.Dir, name))
@@ -181,7 +183,7 @@ func (l *Log) dropGenerationsBut(keep int) {
 
 const firstGeneration = 1
 
-// create makes the first generation of a new replica.
+// create creates the first generation of a new replica.
 func (l *Log) create() error {
 	meta := checkpoint.Meta{UID: [16]byte(l.cfg.UID), Replica: uint64(l.cfg.Replica), Top: uint64(l.cfg.Replica)}
 	conf := &raftpb.ConfState{}
@@ -193,7 +195,7 @@ func (l *Log) create() error {
 	return l.createWith(meta, conf, func(checkpoint.Emit) error { return nil })
 }
 
-// createWith makes the first generation of a replica whose log begins behind a checkpoint.
+// createWith creates the first generation of a replica whose log starts after a checkpoint.
 func (l *Log) createWith(meta checkpoint.Meta, conf *raftpb.ConfState, records func(checkpoint.Emit) error) error {
 	dir := l.generationDir(firstGeneration)
 	if err := l.cfg.FS.RemoveAll(dir); err != nil {
@@ -229,7 +231,7 @@ func (l *Log) createWith(meta checkpoint.Meta, conf *raftpb.ConfState, records f
 	return nil
 }
 
-// openKept opens what a generation has beside its segments and checkpoints.
+// openAuxiliary opens a generation's packs and sealed files.
 func (l *Log) openKept(generation int, seg *segment.Log, ckpt *checkpoint.Store) (*files, error) {
 	f := &files{generation: generation, seg: seg, ckpt: ckpt}
 	for _, dir := range []struct {
@@ -252,15 +254,15 @@ func (l *Log) openKept(generation int, seg *segment.Log, ckpt *checkpoint.Store)
 	return f, err
 }
 
-// openCheckpoints opens a generation's checkpoints and drops a newest one that is damaged.
+// openCheckpoints opens a generation's checkpoints and drops the newest one if it is corrupt.
 func openCheckpoints(l *Log, generation int) (*checkpoint.Store, error) {
 	ckpt, err := checkpoint.Open(l.cfg.FS, path.Join(l.generationDir(generation), "ckpt"))
 	if err != nil {
 		return nil, err
 	}
 	for _, damage := range ckpt.Damaged() {
-		l.filesNeed = 1 // reopen says how far
-		l.logger.Error("a checkpoint is damaged; the one before it is used", "err", damage)
+		l.filesNeed = 1 // reopen sets the actual index
+		l.logger.Error("checkpoint is corrupt; using the previous one", "err", damage)
 	}
 	damage := append(ckpt.Damaged(), checkpoint.ErrDamaged)
 	for n := ckpt.Newest(); n != nil; n = ckpt.Newest() {
@@ -270,11 +272,11 @@ func openCheckpoints(l *Log, generation int) (*checkpoint.Store, error) {
 			return ckpt, nil
 		}
 		damage = append(damage, err)
-		l.logger.Error("a checkpoint is damaged; the one before it is used", "index", n.Index, "err", err)
+		l.logger.Error("checkpoint is corrupt; using the previous one", "index", n.Index, "err", err)
 		ckpt.DropNewest()
 		l.filesNeed = 1
 	}
-	return nil, fmt.Errorf("no checkpoint can be read: %w", errors.Join(damage...))
+	return nil, fmt.Errorf("no readable checkpoint: %w", errors.Join(damage...))
 }
 
 // reopen recovers a generation's segments.
@@ -302,21 +304,21 @@ func (l *Log) reopen(generation int, ckpt *checkpoint.Store) error {
 	return nil
 }
 
-// mayServe refuses a log that may have lost what was acknowledged: in async mode the tail may be gone after the machine
-// went down. A lone voter has nobody who counts on it; with peers, coming back under the same id would let them commit
-// what this replica no longer has. Nothing on disk has changed yet: the next start must come to the same answer.
+// checkUnclean rejects a log that may have lost acknowledged entries: in async mode, a machine crash can lose the tail.
+// A single voter has no peers that depend on it. With peers, rejoining under the same id would let them commit entries
+// that this replica has lost. Nothing on disk has been modified yet, so the next start reaches the same decision.
 func (l *Log) mayServe(newest *checkpoint.Snapshot, rec segment.Recovered) error {
 	if async, err := l.notedAsync(); !async || rec.Whole(l.opt.BootID) {
 		return err
 	}
 	conf, err := confOf(newest)
 	if err != nil || !soleVoter(conf, l.cfg.Replica) || rec.TopType == frameConfChange {
-		return errors.Join(ErrUnclean, err) // also where a change behind the checkpoint may have brought peers
+		return errors.Join(ErrUnclean, err) // also if a change after the checkpoint may have added peers
 	}
 	return nil
 }
 
-// soleVoter says that a replica is the whole membership.
+// soleVoter reports whether replica is the only member.
 func soleVoter(conf *raftpb.ConfState, replica ReplicaID) bool {
 	return len(conf.Voters) == 1 && conf.Voters[0] == uint64(replica) && len(conf.Learners) == 0
 }

@@ -17,13 +17,13 @@ import (
 // would block the commands that free space. A follower outside that quorum stops taking entries before its reserve is
 // used up, and catches up later.
 
-// spaceReport is a replica's disk state. It travels in the vote field, which the raft library does not use in these
-// messages and which earlier releases ignore and leave 0. See docs/format/message.md.
+// spaceReport is a replica's disk state. It is sent in the vote field, which the raft library does not use in these
+// messages and which builds before 0.1.0 ignore and leave 0. See docs/format/message.md.
 type spaceReport uint64
 
 const (
 	reportLevel       spaceReport = 3      // mask of the diskspace.Level
-	reportDeclined    spaceReport = 1 << 2 // from a follower: it has no space for the entries or the snapshot that it lacks
+	reportDeclined    spaceReport = 1 << 2 // from a follower: no space for the entries or snapshot that it needs
 	reportReplaceable spaceReport = 1 << 3 // with a snapshot: the leader has a quorum without the recipient
 	reportWindowShift             = 8      // the rest is diskspace.State.Window in KiB; 0 means unlimited
 )
@@ -44,10 +44,10 @@ func (r spaceReport) window() int64 {
 	return math.MaxInt64
 }
 
-// flow is the host's state of flow control.
+// flow is the host's flow control state.
 type flow struct {
 	peers map[uint64]peerSpace
-	own   *diskspace.State // as of the last update
+	own   *diskspace.State // local disk state at the last update
 }
 
 type peerSpace struct {
@@ -55,7 +55,7 @@ type peerSpace struct {
 	age    int // ticks since the last response
 }
 
-// voteField is the value of a message's vote field. Only for snapshots does it have to run on the host.
+// voteField returns the value of a message's vote field. It must run on the host goroutine only for snapshots.
 func (h *host) voteField(m *raftpb.Message) uint64 {
 	if h.l.opt.Space == nil {
 		return m.GetVote()
@@ -90,7 +90,7 @@ func (h *host) admitsPeer(m *raftpb.Message) bool {
 		}
 		if spaceReport(m.GetVote())&reportDeclined != 0 {
 			h.l.space.starvedAt.Store(time.Now().Unix())
-			// The library would answer every heartbeat response by reading and sending the same entries again.
+			// The library would react to every heartbeat response by reading and sending the same entries again.
 			return m.GetType() == raftpb.MsgAppResp || !h.hasQuorumWithout(m.GetFrom())
 		}
 	case raftpb.MsgApp:
@@ -120,7 +120,8 @@ func (h *host) entriesFit(m *raftpb.Message) bool {
 	return false
 }
 
-// hasQuorumWithout reports whether enough other voters have just responded, and take entries, to do without one.
+// hasQuorumWithout reports whether the other voters that responded recently and accept entries form a quorum without
+// follower.
 func (h *host) hasQuorumWithout(follower uint64) bool {
 	voters, count := h.l.view.Load().conf.Voters, 1
 	for _, id := range voters {

@@ -10,32 +10,33 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// A replica's committed entries are in the log of every later leader: that is what a majority's disks are for. Where data directories of
-// different moments are put together, as copies that were made one after another are, it does not hold: the replicas with the older
-// copies elect a leader, and the one with the youngest has committed entries that this leader never had. The library takes such a
-// follower's word that it has them, counts it among those who have what came in their place, and never sends it that.
+// Raft guarantees that committed entries are in the log of every later leader. That does not hold if data directories
+// from different times are combined, such as copies made one after another: the replicas with older copies elect a
+// leader, and the replica with the newest copy has committed entries that this leader never had. The raft library
+// trusts that follower's commit index, counts it as having the entries that replaced them, and never sends those.
 //
-// So a replica looks whether what a leader sends is what it has itself, as far as that is committed. If not, the log has forked. The
-// replica then takes nothing more from this leader, acknowledges nothing and gives it no vote: where it is the majority that differs from
-// one leader, that one steps down. Which history goes on the replica can't know. Whoever runs it does, once a leader is known to serve:
-// the replica then begins anew under another id.
+// A replica therefore compares the leader's entries with its own committed ones. If they differ, the log has forked.
+// The replica then accepts nothing from this leader, acknowledges nothing and does not vote for it, so a leader that
+// differs from the majority steps down. The replica cannot know which history should continue. The log's owner decides
+// once a leader is known to serve, and then recreates the replica under a new id.
 
-// Fork says how a replica's log differs from a leader's.
+// Fork describes how a replica's log differs from a leader's.
 type Fork struct {
 	Leader ReplicaID
-	Term   Term  // of that leader
-	At     Index // the first entry that is known to differ
-	Last   Index // the last one here that is committed
+	Term   Term  // the leader's term
+	At     Index // first entry known to differ
+	Last   Index // last committed entry on this replica
 }
 
 func (f *Fork) String() string {
-	return fmt.Sprintf("entries %d to %d were committed here and are not in the log of replica %d, which leads in term %d", f.At, f.Last, f.Leader, f.Term)
+	return fmt.Sprintf("entries %d to %d are committed on this replica but missing from the log of replica %d, the leader in term %d", f.At, f.Last, f.Leader, f.Term)
 }
 
-// Entries is how many committed entries this replica has that the leader lacks, as far as that is known.
+// Entries returns the known number of committed entries that this replica has and the leader lacks.
 func (f *Fork) Entries() uint64 { return uint64(f.Last-f.At) + 1 }
 
-// Fork says how this replica's log differs from that of the last leader that it has refused; nil while it leads, or follows another one.
+// Fork describes how this replica's log differs from that of the last leader it rejected. It returns nil while this
+// replica leads or follows another leader.
 func (l *Log) Fork() *Fork {
 	if f := l.fork.Load(); f != nil && (l.view.Load().leader == raft.None || l.view.Load().leader == uint64(f.Leader)) {
 		return f
@@ -43,7 +44,8 @@ func (l *Log) Fork() *Fork {
 	return nil
 }
 
-// refuses looks for a fork in a peer's message, and says whether this replica takes nothing from its sender.
+// rejectsForked checks a peer's message for a fork, and reports whether it must be dropped because the sender's log has
+// forked.
 func (h *host) refuses(in *incoming) bool {
 	m := in.message
 	if at := h.forkedAt(in); at > 0 {
@@ -59,20 +61,20 @@ func (h *host) refuses(in *incoming) bool {
 	return false
 }
 
-// forked notes that the sender of a message leads with another log than this one.
+// recordFork records that the sender of m is a leader whose log differs from this one.
 func (h *host) forked(m *raftpb.Message, at uint64) {
 	f := &Fork{Leader: ReplicaID(m.GetFrom()), Term: Term(m.GetTerm()), At: Index(at), Last: Index(h.settledUpTo())}
 	h.l.fork.Store(f)
 	if !h.strangers[m.GetFrom()] {
 		h.strangers[m.GetFrom()] = true
-		h.l.logger.Error("the log has forked; this replica does not follow that leader", "why", f.String())
+		h.l.logger.Error("log has forked; not following this leader", "reason", f.String())
 	}
 }
 
-// settledUpTo is the last entry that is known to be committed and lies on this replica's disk for good.
+// durableCommit returns the last entry known to be committed and durable on this replica.
 func (h *host) settledUpTo() uint64 { return max(h.l.applied.Load(), h.recovered) }
 
-// forkedAt is the first entry in a leader's message that differs from a committed one here, 0 if there is none.
+// forkedAt returns the first entry in a leader's message that differs from a committed local entry, or 0.
 func (h *host) forkedAt(in *incoming) uint64 {
 	m, settled := in.message, h.settledUpTo()
 	index, term := m.GetIndex(), m.GetLogTerm()
@@ -82,7 +84,7 @@ func (h *host) forkedAt(in *incoming) uint64 {
 	case m.GetType() != raftpb.MsgApp:
 		return 0
 	}
-	if index > settled || m.GetTerm() < h.l.view.Load().term { // what an earlier leader says late proves nothing
+	if index > settled || m.GetTerm() < h.l.view.Load().term { // a late message from an earlier leader proves nothing
 		return 0
 	}
 	if own, err := h.l.seg().Term(index); err == nil && own != term {
@@ -99,8 +101,8 @@ func (h *host) forkedAt(in *incoming) uint64 {
 	return 0
 }
 
-// forkedBehind is the newest committed entry here if a snapshot, whose files are in dir, has another one in its place; 0 if it has not,
-// or does not go back that far.
+// snapshotForkedAt returns the last committed local index if the snapshot in dir has a different entry there. It
+// returns 0 if the entries match or the snapshot does not reach back that far.
 func (l *Log) forkedBehind(dir string) uint64 {
 	settled := l.applied.Load()
 	own, err := l.seg().Term(settled)

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// restore puts a cluster on copies of its disks that were made one after another, the first replica's first, with entries between them. It
-// returns the replicas with the older copies, and the one with the youngest.
+// restore restarts a cluster from disk copies made one after another in replica order, with entries written in between.
+// It returns the replicas with the older copies, and the one with the newest.
 func (w *simWorld) restore(t *testing.T, between func(n *simNode)) (older []*simNode, youngest *simNode) {
 	t.Helper()
 	nodes := w.allNodes()
@@ -35,15 +35,16 @@ func (w *simWorld) restore(t *testing.T, between func(n *simNode)) (older []*sim
 	return nodes[:len(nodes)-1], nodes[len(nodes)-1]
 }
 
-// afresh is a ledger that knows what clients have proposed, and of nothing that became of it: what came after a copy never was.
+// withoutOutcomes returns a ledger with the same proposals but none of their outcomes, because everything after a copy
+// is lost.
 func (l *simLedger) afresh() *simLedger {
 	next := newSimLedger(l.violated)
 	next.attempts, next.serial = l.attempts, l.serial
 	return next
 }
 
-// TestForkIsNoticed: the replicas with the older copies go on without what the youngest copy has. That one must neither be counted among
-// those who have what comes in its place, nor lead.
+// TestForkIsDetected lets the replicas with older copies continue without the entries of the newest copy. The replica
+// with that copy must neither count towards the quorum for their replacements nor become the leader.
 func TestForkIsNoticed(t *testing.T) {
 	for name, between := range map[string]func(t *testing.T, w *simWorld, n *simNode){
 		"one leader": func(*testing.T, *simWorld, *simNode) {},
@@ -67,10 +68,10 @@ func TestForkIsNoticed(t *testing.T) {
 					}
 					_, l := w.awaitLeader(t)
 					w.write(t, l, later, 100)
-					youngest.apart.Store(newSimLedger(func(string) {})) // it will apply what the others don't have
+					youngest.apart.Store(newSimLedger(func(string) {})) // it will apply entries that the others lack
 					youngest.start()
 					w.sleep(10 * time.Second)
-					if odd, _ := youngest.running(); odd.Fork() == nil { // it may have crashed while it started
+					if odd, _ := youngest.running(); odd.Fork() == nil { // it may have crashed during startup
 						t.Fatalf("the fork is not noticed\n%s", strings.Join(w.describe(), "\n"))
 					}
 					leader, l := w.awaitLeader(t)
@@ -87,18 +88,18 @@ func TestForkIsNoticed(t *testing.T) {
 	}
 }
 
-// TestTheYoungestCopyLeads: replicas that start together lose nothing of what any of them has.
+// TestNewestCopyLeads checks that replicas that start together lose no entry that any of them has.
 func TestTheYoungestCopyLeads(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			cryptotest.SetGlobalRandom(t, seed) // the library draws its time-outs
+			cryptotest.SetGlobalRandom(t, seed) // seeds the raft library's election timeouts
 			runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 				older, youngest := w.restore(t, func(*simNode) {
 					_, l := w.awaitLeader(t)
 					w.write(t, l, 40, 100)
 					w.sleep(time.Second)
 				})
-				w.calmed.Store(true) // none crashes while it starts
+				w.calmed.Store(true) // no crashes during startup
 				for _, n := range append(older, youngest) {
 					n.start()
 				}

@@ -8,20 +8,21 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// Replicas compare their states: at every HashInterval-th index each one notes its machine's hash, and the leader puts
-// its own into the log. Whoever applies that and noted another hash has diverged and stops: it must not serve.
+// Replicas compare their states. At every HashInterval-th index, each replica records its state hash and the leader
+// appends its own to the log. A replica that applies this entry and recorded a different hash has diverged and stops,
+// because it must not serve.
 
 // hashRing holds the hashes of the last few compared indexes. It is owned by the applier.
 type hashRing struct {
 	noted   [16]struct{ index, hash uint64 }
-	checked atomic.Uint64 // comparisons that agreed, for Status
+	checked atomic.Uint64 // number of matching comparisons, for Status
 }
 
 func (r *hashRing) slot(l *Log, index uint64) int {
 	return int(index / uint64(l.opt.HashInterval) % uint64(len(r.noted)))
 }
 
-// note records the hash at index, if it is one of those that are compared, and has the leader announce it.
+// record stores the hash at index if that index is compared, and has the leader propose it.
 func (r *hashRing) note(l *Log, index uint64) {
 	if l.opt.HashInterval < 0 || index%uint64(l.opt.HashInterval) != 0 {
 		return
@@ -31,13 +32,13 @@ func (r *hashRing) note(l *Log, index uint64) {
 	l.inbox.call(func() { l.host.announce(index, hash) })
 }
 
-// forget drops what was noted of a state that a snapshot has replaced.
+// reset drops the hashes of a state that a snapshot has replaced.
 func (r *hashRing) forget() { clear(r.noted[:]) }
 
 // announce proposes the leader's hash.
 func (h *host) announce(index, hash uint64) {
 	if uint64(h.l.cfg.Replica) != h.leader || len(h.l.view.Load().conf.Voters)+len(h.l.view.Load().conf.Learners) < 2 {
-		return // nobody to compare with
+		return // no other replica to compare with
 	}
 	head := binary.LittleEndian.AppendUint64(nil, index)
 	head = binary.LittleEndian.AppendUint64(head, hash)
@@ -46,16 +47,16 @@ func (h *host) announce(index, hash uint64) {
 	h.own = append(h.own, b)
 }
 
-// setTime gives a payload that was built early the time of its round.
+// setTime sets the log time of a payload that was built before its round.
 func (p *payload) setTime(now int64) {
 	binary.LittleEndian.PutUint64(p.prefix, uint64(now))
 	p.time, p.crc = now, crc32c.Sum(p.prefix)
 }
 
-// applyOwn applies a command of the log itself.
+// applyInternal applies one of the log's internal commands.
 func (a *applier) applyOwn(c *Applied) error {
 	if c.Kind != kindHashCheck || c.Version != 1 || len(c.Head) != 16 {
-		a.l.logger.Error("unknown command of the log", "kind", c.Kind, "version", c.Version)
+		a.l.logger.Error("unknown internal log command", "kind", c.Kind, "version", c.Version)
 		return nil
 	}
 	index, hash := binary.LittleEndian.Uint64(c.Head), binary.LittleEndian.Uint64(c.Head[8:])
@@ -64,7 +65,7 @@ func (a *applier) applyOwn(c *Applied) error {
 	}
 	noted := a.hashes.noted[a.hashes.slot(a.l, index)]
 	if noted.index != index {
-		return nil // this replica was not there, it came with a later checkpoint
+		return nil // this replica started from a later checkpoint
 	}
 	if noted.hash != hash {
 		return fmt.Errorf("%w: at entry %d the state hash is %016x, the leader's is %016x", ErrDiverged, index, noted.hash, hash)

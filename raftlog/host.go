@@ -18,54 +18,55 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
 )
 
-// entryKey names an entry. Raft never has two different entries of one index and term.
+// entryKey identifies an entry. Raft never has two different entries with the same index and term.
 type entryKey struct{ index, term uint64 }
 
-// host drives the raft library. All of it is owned by the goroutine in run.
+// host drives the raft library. The goroutine in run owns all of its state.
 //
-// Its pace: small proposals are taken only while no append is in flight and the applier is idle, so that they gather
-// meanwhile, those of just answered callers included, and one write and sync serve them all; see paced. The library clones
-// what is proposed, so it is given an 8-byte ticket; the payload takes the ticket's place in Ready.Entries, before anything
-// has left. This leans on version 3.7.0 sharing those entries with its own log: TestLateFill guards it.
+// Group commit: small proposals are taken only while no append is in flight and the applier is idle. They accumulate in
+// the meantime, including new ones from callers that just got their results, and share one write and sync; see
+// canStartRound. The library clones proposals, so it is given an 8-byte placeholder, which the payload replaces in
+// Ready.Entries before anything is sent or written. This relies on version 3.7.0 sharing those entries with its own
+// log; TestLateFill guards that.
 type host struct {
 	l     *Log
 	rn    *raft.RawNode
 	store *storage
 	clock *clock
 
-	backlog     []*Ticket          // proposals taken from the inbox, not yet placed
-	placing     map[uint64]*bundle // by ticket number: proposed, not yet seen in a Ready
-	serial      uint64             // last ticket number
+	backlog     []*Ticket          // proposals taken from the inbox, not yet proposed to raft
+	placing     map[uint64]*bundle // by serial: proposed, not yet seen in a Ready
+	serial      uint64             // last serial number
 	waiting     map[uint64][]*bundle
-	again       []*bundle             // definitely not stored, to be proposed again before anything else
+	again       []*bundle             // definitely not stored; proposed again before anything else
 	swept       uint64                // term of the newest entry handed to the applier
-	incarnation uint64                // random: tells this host's marks in the log and in messages from those of earlier ones
+	incarnation uint64                // random; distinguishes this host's marks in entries and messages from those of earlier hosts
 	pending     map[entryKey]*payload // entries proposed or received here, until they are handed to the applier
-	received    uint64                // no entry in pending that was received has a higher index
+	received    uint64                // upper bound on the indexes of received entries in pending
 	borrowed    borrowed
-	serves      bool      // followers read the newest entries from this leader's cache
-	inFlight    int       // append works at the writer that carry entries, hard state or responses
+	serves      bool      // followers read recent entries from this leader's cache
+	inFlight    int       // append work items at the writer that carry entries, hard state or responses
 	appendAt    time.Time // when the oldest of them was handed over
 
 	role       raft.StateType
 	leader     uint64
 	hard       raftpb.HardState // last one handed to the writer or held back
 	reads      readQueue
-	own        []*bundle                 // commands of the log itself, to be proposed
-	transfer   bool                      // a transfer of leadership is under way
-	handing    []context.CancelCauseFunc // who waits for another leader
-	changes    map[uint64]chan<- error   // who waits for a membership change, by serial
-	proposed   uint64                    // the change that no Ready has shown yet; 0: none
+	own        []*bundle                 // internal commands to be proposed
+	transfer   bool                      // a leadership transfer is in progress
+	handing    []context.CancelCauseFunc // callers waiting for the transfer
+	changes    map[uint64]chan<- error   // callers waiting for a membership change, by serial
+	proposed   uint64                    // serial of the change not yet seen in a Ready; 0 if none
 	settled    []settledChange
 	noMajority bool           // see Log.NoMajority, as of the last tick
-	snapping   map[uint64]int // ticks that a member has been waiting for a snapshot
+	snapping   map[uint64]int // ticks that each member has been waiting for a snapshot
 	early      earlyElection
 
 	cold coldStart
 	flow flow
 
-	recovered uint64          // the last entry that was known to be committed when the log was opened
-	strangers map[uint64]bool // replicas that have led with another log than this one
+	recovered uint64          // last entry known to be committed when the log was opened
+	strangers map[uint64]bool // replicas that have led with a log that differs from this one
 }
 
 func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host, error) {
@@ -76,10 +77,10 @@ func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host
 	}
 	h.clock.members(conf.Voters)
 	segs := l.seg().Segments()
-	h.clock.floor(segs[len(segs)-1].LastTime) // entries behind the checkpoint
+	h.clock.floor(segs[len(segs)-1].LastTime) // covers entries after the checkpoint
 	h.reads.h = h
 	h.store = &storage{l: l, initial: conf}
-	l.host = h // storage looks at pending
+	l.host = h // storage reads pending
 	hard := l.seg().Hard()
 	h.cold.opened = time.Now()
 	h.recovered, h.strangers = hard.Commit, map[uint64]bool{}
@@ -101,10 +102,10 @@ func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host
 	return h, nil
 }
 
-// newIncarnation takes a number from the source that simulations seed.
+// newIncarnation returns a random number from the source that simulations seed.
 func newIncarnation() uint64 {
 	var b [8]byte
-	_, _ = rand.Read(b[:]) // it does not fail
+	_, _ = rand.Read(b[:]) // cannot fail
 	return binary.LittleEndian.Uint64(b[:])
 }
 
@@ -129,29 +130,29 @@ func (h *host) run() {
 	}
 }
 
-// campaign makes a lone voter leader at once.
+// campaign starts an election, which a single voter wins immediately.
 func (h *host) campaign() {
 	defer h.survive()
 	if err := h.rn.Campaign(); err != nil {
-		h.l.logger.Warn("cannot campaign", "err", err)
+		h.l.logger.Warn("failed to start election", "err", err)
 	}
 }
 
-// survive is deferred around every use of the library, which panics where its invariants are broken, by damage or by a peer
-// that lost log. That ends this replica, not the node.
+// recoverPanic is deferred around every use of the raft library, which panics when corruption or a peer that lost
+// entries violates its invariants. The panic stops this replica, not the node.
 func (h *host) survive() {
 	if r := recover(); r != nil {
 		h.l.fail(fmt.Errorf("raft: %v", r))
 	}
 }
 
-// turn takes in what has come and performs what follows.
+// turn runs one iteration of the host loop: it drains the inbox and processes the resulting Readys.
 func (h *host) turn(tick bool) {
 	defer h.survive()
 	in := h.l.inbox.take()
 	if in.written > 0 {
 		h.inFlight -= in.written
-		h.appendAt = time.Now() // the disk moves; what is still in flight was handed over later than what is done
+		h.appendAt = time.Now() // the disk is making progress; work still in flight is newer than the completed work
 	}
 	for _, m := range in.responses {
 		h.step(m)
@@ -182,13 +183,13 @@ func (h *host) turn(tick bool) {
 
 func (h *host) tick() {
 	h.rn.Tick()
-	h.l.inbox.press(math.MaxUint64) // lazy commands have waited long enough
+	h.l.inbox.press(math.MaxUint64) // flush lazy commands
 	h.countVotes()
 	h.standEarly()
 	h.checkMajority()
 	h.tickFlow()
 	if h.inFlight > 0 && h.role == raft.StateLeader && time.Since(h.appendAt) > h.l.opt.SlowAppend {
-		h.yieldLeadership("an append takes longer than " + h.l.opt.SlowAppend.String())
+		h.yieldLeadership("append is taking longer than " + h.l.opt.SlowAppend.String())
 	}
 	if h.transfer && h.rn.BasicStatus().LeadTransferee == raft.None {
 		h.transferMissed()
@@ -201,20 +202,20 @@ func (h *host) tick() {
 	}
 }
 
-// serving says that an entry of the leader's own term is applied here, and so everything that was committed before it.
+// serving reports whether an entry of the leader's own term has been applied, and with it everything committed earlier.
 func (h *host) serving() bool {
 	return h.l.applier.servedTerm.Load() == h.rn.BasicStatus().HardState.GetTerm()
 }
 
-// step gives the library a message of this replica's own goroutines.
+// step passes a local message to the raft library.
 func (h *host) step(m *raftpb.Message) {
 	if err := h.rn.Step(m); err != nil {
-		h.l.logger.Debug("raft refused a message", "type", m.GetType().String(), "err", err)
+		h.l.logger.Debug("raft rejected message", "type", m.GetType().String(), "err", err)
 	}
 }
 
-// stepPeer gives the library a peer's message. A commit index beyond this replica's log means that it once acknowledged
-// entries which it no longer has: going on would lose them.
+// stepPeer passes a peer's message to the raft library. A commit index beyond this replica's log means that it has lost
+// entries that it acknowledged; continuing would lose them for the cluster.
 func (h *host) stepPeer(in *incoming) {
 	m := in.message
 	if h.refuses(in) || !h.admitsPeer(m) {
@@ -222,13 +223,13 @@ func (h *host) stepPeer(in *incoming) {
 	}
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= h.rn.BasicStatus().HardState.GetTerm() {
 		if last := h.lastIndex(); m.GetCommit() > last && !h.l.faults.trustPeers {
-			h.l.fail(fmt.Errorf("%w: the leader counts on entry %d, the last here is %d", ErrUnclean, m.GetCommit(), last))
+			h.l.fail(fmt.Errorf("%w: leader commit index is %d, last local index is %d", ErrUnclean, m.GetCommit(), last))
 			return
 		}
 	}
 	if m.GetType() == raftpb.MsgSnap {
 		if !h.l.receiveSnapshot(m) {
-			h.stepSnapshot(m) // else it is stepped when its files are here
+			h.stepSnapshot(m) // otherwise it is stepped once its files are downloaded
 		}
 		return
 	}
@@ -244,8 +245,8 @@ func (h *host) stepPeer(in *incoming) {
 	h.step(m)
 }
 
-// borrow has the memory of a message with entries used again when nobody needs them any more. That of other messages, and of those that
-// change the membership, the library may look at for as long as it likes.
+// trackEntries registers the memory of a message's entries for reuse. The raft library may retain other messages and
+// membership changes indefinitely, so their memory is not reused.
 func (h *host) borrow(in *incoming) {
 	for _, e := range in.message.Entries {
 		if e.GetType() != raftpb.EntryNormal {
@@ -261,9 +262,9 @@ func (h *host) borrow(in *incoming) {
 	in.memory.Release()
 }
 
-// matched is up to where a follower's log is known to be like this leader's. If the follower says later that it is not, it
-// speaks of earlier times, or it lost log. The library would ask again at once, for ever, and once more with each heartbeat;
-// without its answer it asks with the heartbeats.
+// matched returns the index up to which a follower's log is known to match the leader's. A later rejection at or below
+// it is stale, or the follower has lost entries. The library would retry immediately, forever, and once more per
+// heartbeat; if the rejection is dropped, it retries only with heartbeats.
 func (h *host) matched(follower uint64) (match uint64) {
 	h.rn.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id == follower {
@@ -273,14 +274,15 @@ func (h *host) matched(follower uint64) (match uint64) {
 	return match
 }
 
-// lastIndex is the last entry the library knows of, written or on its way to the writer.
+// lastIndex returns the last entry known to the raft library, written or queued for the writer.
 func (h *host) lastIndex() uint64 { return max(h.l.seg().Last(), h.l.writer.handed.Load()) }
 
-// propose places as many proposals as one round takes, if this replica leads and no append is in flight. It waits for the
-// first entry of the leader's own term to be applied: until then commands from an earlier leadership of this replica may
-// turn out not to be stored, and these go first.
+// propose proposes one round of commands if this replica is the leader and no append is in flight. It waits until the
+// first entry of the leader's term is applied, because until then commands from this replica's earlier leadership may
+// turn out not to be stored, and those must go first.
 //
-// A round that follows a write does not linger: its commands have gathered meanwhile, and those of the write wait for this turn to be answered.
+// A round that follows a write does not linger: its commands have accumulated during the write, and the written
+// commands need this turn to complete.
 func (h *host) propose(afterWrite bool) {
 	h.takeAgain()
 	if !h.paced() {
@@ -317,7 +319,7 @@ func (h *host) propose(afterWrite bool) {
 		entries[i] = &raftpb.Entry{Data: binary.LittleEndian.AppendUint64(nil, h.serial)}
 	}
 	err := h.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(uint64(h.l.cfg.Replica)), Entries: entries})
-	if err != nil { // dropped: nothing was placed, a later turn tries again or refuses
+	if err != nil { // dropped: nothing was appended; a later turn retries or rejects
 		for i := range bundles {
 			delete(h.placing, h.serial-uint64(i))
 		}
@@ -328,7 +330,7 @@ func (h *host) propose(afterWrite bool) {
 	h.took(bundles)
 }
 
-// took notes how long the commands of a round have waited for it.
+// observeQueueTime records how long the commands of a round were queued.
 func (h *host) took(bundles []*bundle) {
 	now := time.Now()
 	for _, b := range bundles {
@@ -341,8 +343,8 @@ func (h *host) took(bundles []*bundle) {
 	}
 }
 
-// paced says whether a round may begin: the last one is through, or so much waits that its write, which then goes on
-// beside the last one's sync, is worth a sync of its own.
+// canStartRound reports whether a new round may start: either the previous one is complete, or enough is queued to
+// justify a separate sync, in which case its write overlaps the previous sync.
 func (h *host) paced() bool {
 	if h.inFlight == 0 && h.l.applier.busy.Load() == 0 {
 		return true
@@ -357,7 +359,7 @@ func (h *host) paced() bool {
 	return waiting >= int64(h.l.opt.OverlapBytes)
 }
 
-// takeOwn turns the log's own commands into bundles with the time of this round.
+// takeInternal returns the pending internal commands as bundles with this round's time.
 func (h *host) takeOwn(now int64) []*bundle {
 	own := h.own
 	h.own = nil
@@ -375,7 +377,7 @@ func (h *host) keepOwn(bundles []*bundle) {
 	}
 }
 
-// refuseAll answers what cannot be proposed here: it was definitely not stored.
+// rejectBacklog fails the commands that this replica cannot propose. They were definitely not stored.
 func (h *host) refuseAll() {
 	h.own = nil
 	queue := h.backlog
@@ -394,8 +396,8 @@ func (h *host) answerAll(tickets []*Ticket, err error) {
 	}
 }
 
-// takeAgain puts commands that were not stored before all others, in their old order. If this replica does not lead, it
-// answers them.
+// requeueRetries puts commands that were not stored at the front of the backlog, in their original order. If this
+// replica is not the leader, it fails them.
 func (h *host) takeAgain() {
 	if len(h.again) == 0 {
 		return
@@ -413,8 +415,9 @@ func (h *host) takeAgain() {
 	h.answerAll(tickets, h.notLeading())
 }
 
-// settle takes bundles out of waiting whose fate the commit of entry (index, term) decides, and returns the one that this
-// entry is, if any. Terms never fall along a log: what was placed at or behind index in a lower term is not stored.
+// resolveWaiting removes the waiting bundles whose outcome is decided by the commit of entry (index, term), and returns
+// that entry's bundle, if any. Terms never decrease along a log, so a bundle at or after index with a lower term was
+// not stored.
 func (h *host) settle(index, term uint64) (stored *bundle) {
 	for _, b := range h.waiting[index] {
 		if b.term == term {
@@ -452,7 +455,7 @@ func (h *host) notStored(index uint64, b *bundle) {
 	h.again = append(h.again, b)
 }
 
-// end resolves everything that is still open.
+// end fails all pending operations.
 func (h *host) end() {
 	err := h.l.Failed()
 	if err == nil {
@@ -480,7 +483,7 @@ func (h *host) end() {
 	h.l.applier.close()
 }
 
-// keepTail keeps more of the newest entries in memory while followers may need them.
+// keepTail enlarges the cache of recent entries while followers may need them.
 func (h *host) keepTail(serves bool) {
 	if serves == h.serves {
 		return
@@ -493,11 +496,11 @@ func (h *host) keepTail(serves bool) {
 	h.l.seg().KeepTail(bytes)
 }
 
-// shortTail is the part of the tail's cache that a replica has from which no follower reads: only those who follow the log here do. What
-// it lets go is used for the next requests while the processor still has it in its own caches.
+// shortTail divides the tail cache size on a replica that serves no followers, only local readers. The memory that it
+// releases is reused for the next requests while still in the CPU caches.
 const shortTail = 2
 
-// publish swaps the view that other goroutines see; conf nil keeps the membership.
+// publish replaces the view that other goroutines see. A nil conf keeps the membership.
 func (h *host) publish(conf *raftpb.ConfState) {
 	st := h.rn.BasicStatus()
 	_, alarm := h.clock.read()
@@ -515,7 +518,7 @@ func (h *host) publish(conf *raftpb.ConfState) {
 	}
 	h.keepTail(v.role == raft.StateLeader && !soleVoter(v.conf, h.l.cfg.Replica))
 	if alarm != "" && (old == nil || old.alarm == "") {
-		h.l.logger.Error("clock alarm", "alarm", alarm)
+		h.l.logger.Error("clock skew detected", "alarm", alarm)
 	}
 	h.l.view.Store(v)
 	if old == nil || v.leader != old.leader || v.term != old.term || v.role != old.role {

@@ -12,34 +12,35 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 )
 
-// inbox is what other goroutines hand to the host goroutine. It is guarded by mu; the host takes everything at once.
+// inbox holds the input from other goroutines to the host goroutine. It is guarded by mu; the host drains it all at
+// once.
 type inbox struct {
 	mu        sync.Mutex
 	proposals []*Ticket
-	urgent    []*Ticket    // go before them
-	queued    atomic.Int64 // cost of proposals
-	added     uint64       // proposals that ever came
-	taken     uint64       // those of them that the host has
-	pressing  atomic.Bool  // some of proposals are not lazy, or somebody waits for them
-	hungry    atomic.Bool  // the host waits for proposals; else it looks when the round that is under way ends
-	bytes     int64        // cost of all tickets that are not done, taken ones included
-	window    int64        // lowers the budget for them while disk space is short
+	urgent    []*Ticket    // proposed before proposals
+	queued    atomic.Int64 // total cost of proposals
+	added     uint64       // number of proposals ever added
+	taken     uint64       // number of those that the host has taken
+	pressing  atomic.Bool  // a proposal is not lazy, or a caller is waiting for a lazy one
+	hungry    atomic.Bool  // the host is waiting for proposals; otherwise it checks when the current round ends
+	bytes     int64        // cost of all unresolved tickets, including taken ones
+	window    int64        // lowers the proposal budget while disk space is low
 	messages  []*incoming
 	msgBytes  int
-	responses []*raftpb.Message // of the storage goroutines, to this replica
-	written   int               // append works that are done
+	responses []*raftpb.Message // from the storage goroutines to this replica
+	written   int               // completed append work items
 	calls     []func()
 	closed    error
-	room      notify.Broadcast // bytes have fallen below the budget
+	room      notify.Broadcast // notified when bytes falls below the budget
 	wake      notify.Signal
-	overlap   int64 // Options.OverlapBytes: this much wakes the host in any case
+	overlap   int64 // Options.OverlapBytes: this many queued bytes always wake the host
 }
 
 func newInbox(overlap int) *inbox {
 	return &inbox{wake: notify.NewSignal(), overlap: int64(overlap), window: math.MaxInt64}
 }
 
-// maxUrgent is how many urgent proposals may wait; more are like others.
+// maxUrgent limits the queued urgent proposals; further ones are treated as normal.
 const maxUrgent = 64
 
 func (in *inbox) addProposal(t *Ticket, budget int64) error {
@@ -55,7 +56,7 @@ func (in *inbox) addProposal(t *Ticket, budget int64) error {
 	in.bytes += t.cost()
 	if urgent {
 		in.urgent = append(in.urgent, t)
-		in.wake.Notify() // where a round is under way, its end brings the host here again
+		in.wake.Notify() // if a round is in progress, the host checks again when it ends
 		return nil
 	}
 	queued := in.queued.Add(t.cost())
@@ -72,7 +73,7 @@ func (in *inbox) addProposal(t *Ticket, budget int64) error {
 	return nil
 }
 
-// press says that somebody waits for a lazy proposal, if the host does not have it yet.
+// flushLazy requests a round for a lazy proposal, unless the host has already taken it.
 func (in *inbox) press(number uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -85,7 +86,8 @@ func (in *inbox) press(number uint64) {
 	}
 }
 
-// expect says whether proposals shall wake the host. A proposal that has arrived before wakes it now, if the host can take it.
+// setHostIdle sets whether new proposals wake the host. If proposals are already queued and the host can take them, it
+// is woken immediately.
 func (in *inbox) expect(hungry, canTake bool) {
 	in.hungry.Store(hungry)
 	if hungry && canTake && in.pressing.Load() {
@@ -93,7 +95,7 @@ func (in *inbox) expect(hungry, canTake bool) {
 	}
 }
 
-// release gives back the cost of tickets that are done.
+// release returns the cost of resolved tickets to the budget.
 func (in *inbox) release(bytes, budget int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -104,7 +106,7 @@ func (in *inbox) release(bytes, budget int64) {
 	}
 }
 
-// full needs mu.
+// full reports whether the proposal budget is exhausted. The caller must hold mu.
 func (in *inbox) full(budget int64) bool { return in.bytes >= min(budget, in.window) }
 
 func (in *inbox) setWindow(window, budget int64) {
@@ -135,7 +137,7 @@ func (in *inbox) waitRoom(ctx context.Context, budget int64) error {
 	}
 }
 
-// addMessage queues a peer's message of size bytes; it drops it when the queue holds more than limit bytes.
+// addMessage queues a peer's message of size bytes, or drops it if the queue would exceed limit bytes.
 func (in *inbox) addMessage(m *incoming, size, limit int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -147,7 +149,7 @@ func (in *inbox) addMessage(m *incoming, size, limit int) {
 	in.wake.Notify()
 }
 
-// addWritten reports append works that are done, with the responses that they allow.
+// addWritten reports completed append work items and the responses that they release.
 func (in *inbox) addWritten(works int, responses []*raftpb.Message) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -156,7 +158,7 @@ func (in *inbox) addWritten(works int, responses []*raftpb.Message) {
 	in.wake.Notify()
 }
 
-// call runs f on the host goroutine. It returns false if that has ended.
+// call runs f on the host goroutine. It returns false if the host has stopped.
 func (in *inbox) call(f func()) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -168,7 +170,7 @@ func (in *inbox) call(f func()) bool {
 	return true
 }
 
-// batch is what one take returns.
+// batch is the result of one take.
 type batch struct {
 	messages  []*incoming
 	responses []*raftpb.Message
@@ -184,8 +186,8 @@ func (in *inbox) take() batch {
 	return b
 }
 
-// linger lets more proposals come. Callers that were just answered are runnable and about to propose again: as long as
-// yielding the processor brings more, it yields, a few times at most. A round costs a sync, a yield next to nothing.
+// linger waits for more proposals. Callers that just got their results are runnable and about to propose again, so it
+// yields the CPU, up to a few times, while that brings more. A round costs a sync; a yield costs almost nothing.
 func (in *inbox) linger() {
 	const yields = 10
 	for have, i := 0, 0; i < yields && in.pressing.Load(); i++ {
@@ -200,7 +202,7 @@ func (in *inbox) linger() {
 	}
 }
 
-// gather takes the proposals. Lazy proposals alone are left where they are.
+// gather takes the queued proposals, unless all of them are lazy.
 func (in *inbox) gather() []*Ticket {
 	if !in.pressing.Load() {
 		return nil
@@ -210,7 +212,7 @@ func (in *inbox) gather() []*Ticket {
 	p := in.proposals
 	in.proposals = nil
 	if len(p) > 0 {
-		in.proposals = make([]*Ticket, 0, len(p)) // the next round will be like this one
+		in.proposals = make([]*Ticket, 0, len(p)) // expect a next round of similar size
 	}
 	in.queued.Store(0)
 	in.taken = in.added
@@ -218,7 +220,7 @@ func (in *inbox) gather() []*Ticket {
 	return p
 }
 
-// takeUrgent takes the proposals that go before all others.
+// takeUrgent takes the urgent proposals.
 func (in *inbox) takeUrgent() []*Ticket {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -227,7 +229,7 @@ func (in *inbox) takeUrgent() []*Ticket {
 	return p
 }
 
-// close refuses everything from now on and returns the proposals that nobody will take.
+// close rejects all further input and returns the proposals still queued.
 func (in *inbox) close(err error) []*Ticket {
 	in.mu.Lock()
 	defer in.mu.Unlock()

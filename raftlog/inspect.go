@@ -13,36 +13,36 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// What an inspector sees of the bytes on disk. See docs/format/segment.md.
+// On-disk structures exposed to inspection tools. See docs/format/segment.md.
 type (
-	// SegmentHeader is a segment's header, every field.
+	// SegmentHeader holds all fields of a segment header.
 	SegmentHeader = segment.Header
-	// Frame is one frame, every field.
+	// Frame holds all fields of a frame.
 	Frame = segment.Frame
-	// FrameStop says where and why the frames of a segment end.
+	// FrameStop describes where and why the frames of a segment end.
 	FrameStop = segment.Stop
 )
 
-// Identity is what a replica's directory says of itself.
+// Identity is the log and replica that a directory belongs to.
 type Identity struct {
 	UID        UID
 	Replica    ReplicaID
 	Generation int
 }
 
-// InspectedFrame is a frame with what its payload means.
+// InspectedFrame is a frame with its decoded payload.
 type InspectedFrame struct {
 	Frame
 	File        string
-	Commands    []Applied // of an entry of commands
-	Change      string    // of an entry that changes the membership
-	Undecodable error     // why an entry's payload has no meaning; every replica skips it
+	Commands    []Applied // for a command entry
+	Change      string    // for a membership change entry
+	Undecodable error     // why the payload cannot be decoded; every replica skips such an entry
 }
 
-// Inspector takes what Inspect finds. Nil functions are skipped.
+// Inspector holds the callbacks of Inspect. Nil callbacks are skipped.
 type Inspector struct {
 	Identity func(Identity)
-	// Pack is told of each pack, and PackedEntry of what is left of the entries in it.
+	// Pack is called for each pack, and PackedEntry for the retained part of each entry in it.
 	Pack        func(file string, g SegmentInfo)
 	PackedEntry func(file string, e *Entry) error
 	Segment     func(file string, h SegmentHeader)
@@ -50,13 +50,13 @@ type Inspector struct {
 	End         func(file string, stop FrameStop)
 }
 
-// Identify reads which log and replica a directory belongs to. It wraps vfs.ErrNotExist where dir holds no replica.
+// Identify reads which log and replica a directory belongs to. The error wraps vfs.ErrNotExist if dir holds no replica.
 func Identify(fs vfs.FS, dir string) (Identity, error) {
 	return readIdentity(fs, path.Join(dir, currentFile))
 }
 
-// Inspect reads a replica's packs and segments, superseded frames included, and changes nothing. The replica should not be running.
-// A damaged header is an error that names the file; damage among the frames is what End is told.
+// Inspect reads a replica's packs and segments, including superseded frames, without modifying them. The replica should
+// not be running. A corrupt header is returned as an error that names the file; corrupt frames are reported to End.
 func Inspect(fs vfs.FS, dir string, in Inspector) error {
 	id, err := Identify(fs, dir)
 	if err != nil {
@@ -82,7 +82,7 @@ func Inspect(fs vfs.FS, dir string, in Inspector) error {
 	return nil
 }
 
-// MachineFiles names the files that the machine of a replica keeps beside its log; see Log.Files.
+// MachineFiles lists the state machine's own files of a replica; see Log.Files.
 func MachineFiles(fs vfs.FS, dir string) ([]string, error) { return sealedFiles(fs, dir, filesDir) }
 
 func sealedFiles(fs vfs.FS, dir, sub string) ([]string, error) {
@@ -98,7 +98,7 @@ func sealedFiles(fs vfs.FS, dir, sub string) ([]string, error) {
 	return names, err
 }
 
-// inspectPacks tells of damage with its file, as an error.
+// inspectPacks returns corruption as an error that names the file.
 func inspectPacks(fs vfs.FS, generation string, uid UID, in Inspector) error {
 	left, damaged, err := packs.List(fs, path.Join(generation, "packs"), path.Join(generation, mergedDir), uid)
 	if err = errors.Join(append(damaged, err)...); err != nil {
@@ -138,14 +138,14 @@ func inspectSegment(fs vfs.FS, file string, in Inspector) error {
 	if err != nil {
 		return err
 	}
-	_ = h // the same as was shown
+	_ = h // already passed to in.Segment
 	if in.End != nil {
 		in.End(file, stop)
 	}
 	return nil
 }
 
-// explain decodes what an entry carries.
+// decodeFrame decodes an entry's payload.
 func explain(file string, f segment.Frame) InspectedFrame {
 	out := InspectedFrame{Frame: f, File: file}
 	switch {
@@ -159,26 +159,26 @@ func explain(file string, f segment.Frame) InspectedFrame {
 	return out
 }
 
-// VerifyReport is what Verify found.
+// VerifyReport is the result of Verify.
 type VerifyReport struct {
 	Identity    Identity
 	First, Last Index
 	Term        Term
 	Vote        ReplicaID
 	Commit      Index
-	Segments    []SegmentInfo // those of which a pack is left first
-	Checkpoints []Index       // that are whole, newest first
-	Files       int           // of the machine's, see Log.Files
+	Segments    []SegmentInfo // packed segments first
+	Checkpoints []Index       // intact checkpoints, newest first
+	Files       int           // number of state machine files; see Log.Files
 	FileBytes   int64
-	Clean       bool  // the replica was stopped in order
-	TornBytes   int64 // of the tail; the next start cuts them
+	Clean       bool  // the replica was shut down cleanly
+	TornBytes   int64 // size of the torn tail, which the next start truncates
 	TornFile    string
 	TornOffset  int64
-	Problems    []error // what is damaged, each with its file
+	Problems    []error // corruption found, each with its file
 }
 
-// Verify reads every byte of a replica's segments, packs, checkpoints and of its machine's files, and changes nothing. An error means that it could not
-// be read at all; damage is in the report.
+// Verify reads every byte of a replica's segments, packs, checkpoints and state machine files, without modifying them.
+// An error means that the replica could not be read at all; corruption is listed in the report.
 func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 	id, err := Identify(fs, dir)
 	if err != nil {
@@ -226,16 +226,16 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 		}
 		out.Checkpoints = append(out.Checkpoints, Index(c.Index))
 	}
-	// Without a frame behind them, lost entries at the end look like a torn tail; only the checkpoint tells.
+	// Entries lost at the end look like a torn tail if no frame follows them. Only the checkpoint reveals the loss.
 	if len(out.Problems) == 0 && len(out.Checkpoints) > 0 && (out.Checkpoints[0] > out.Last || out.Checkpoints[0]+1 < out.First) {
-		out.Problems = append(out.Problems, fmt.Errorf("%w: %s has entries %d to %d, and the checkpoint is at entry %d",
+		out.Problems = append(out.Problems, fmt.Errorf("%w: %s has entries %d to %d, but the checkpoint is at entry %d",
 			ErrCorrupt, path.Join(gen, "log"), out.First, out.Last, out.Checkpoints[0]))
 	}
 	err = out.verifyFiles(fs, dir)
 	return out, err
 }
 
-// verifyFiles reads sealed files, whatever is in them.
+// verifyFiles verifies the checksums of sealed files without interpreting them.
 func (r *VerifyReport) verifyFiles(fs vfs.FS, dir string) error {
 	for _, sub := range []string{mergedDir, filesDir} {
 		names, err := sealedFiles(fs, dir, sub)
@@ -259,20 +259,20 @@ func (r *VerifyReport) verifyFiles(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// CheckpointInfo says which entry a checkpoint was made behind.
+// CheckpointInfo identifies the last entry that a checkpoint includes.
 type CheckpointInfo struct {
 	Index Index
 	Term  Term
 	Time  int64 // log time, ms
 }
 
-// InspectCheckpoint yields the records of the newest whole checkpoint of a replica, and says which one it is.
+// InspectCheckpoint yields the records of a replica's newest intact checkpoint and returns its index.
 func InspectCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) (Index, error) {
 	info, err := ReadCheckpoint(fs, dir, yield)
 	return info.Index, err
 }
 
-// ReadCheckpoint is InspectCheckpoint that says more of it.
+// ReadCheckpoint is like InspectCheckpoint, but also returns the term and time.
 func ReadCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) (CheckpointInfo, error) {
 	id, err := Identify(fs, dir)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// inspectedLog is a replica's directory with several segments, two checkpoints and everything acknowledged in it.
+// inspectedLog creates a replica directory with several segments and two checkpoints, and returns the acknowledged
+// bodies.
 func inspectedLog(t *testing.T, fs vfs.FS) (bodies []string) {
 	t.Helper()
 	l, _ := openLone(t, fs)
@@ -86,8 +87,8 @@ func TestInspectShowsEveryCommand(t *testing.T) {
 	}
 }
 
-// TestCorruptionBelowTheCommitIsNamed: damage in what is committed is found by Verify, refused by Open where Open reads
-// it, and in no case served.
+// TestCommittedCorruptionIsReported checks that corruption in committed entries is found by Verify, fails Open if Open
+// reads it, and is never served.
 func TestCorruptionBelowTheCommitIsNamed(t *testing.T) {
 	fs := vfs.NewMemory()
 	inspectedLog(t, fs)
@@ -122,7 +123,7 @@ func TestCorruptionBelowTheCommitIsNamed(t *testing.T) {
 	}
 }
 
-// The place of an inspected command is where its data lies in the file.
+// The location of an inspected command points to its data in the file.
 func TestInspectedPlaces(t *testing.T) {
 	fs := vfs.NewMemory()
 	l, _ := openLone(t, fs)
@@ -154,7 +155,7 @@ func TestInspectedPlaces(t *testing.T) {
 	}
 }
 
-// firstCommand is a byte in the payload of the first entry of commands in a segment file.
+// firstCommand returns the offset of a payload byte of the first command entry in a segment file.
 func firstCommand(t *testing.T, fs vfs.FS, file string) (at int64, index Index) {
 	t.Helper()
 	_, _, err := segment.Inspect(fs, file, func(f segment.Frame) error {

@@ -11,10 +11,10 @@ import (
 
 // Corruption is a file that failed verification and is not repaired yet.
 type Corruption struct {
-	Dir  string // of the replica
-	File string // Dir, if the replica does not open and the error names no single file
+	Dir  string // the replica's directory
+	File string // equals Dir if the replica cannot be opened and the error names no file
 	Err  error  // names the position
-	// Unreplicated says that no other replica exists, so that only an operator can remove the corruption.
+	// Unreplicated means that no other replica exists, so only an operator can repair the file.
 	Unreplicated bool
 
 	log UID
@@ -34,7 +34,7 @@ type Integrity struct {
 	repaired atomic.Int64
 }
 
-// Corruptions lists the corrupt files in the order of their names.
+// Corruptions lists the corrupt files, sorted by name.
 func (in *Integrity) Corruptions() []Corruption {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -58,7 +58,8 @@ func (in *Integrity) Forget(dir string) {
 	}
 }
 
-// RecordUnreplicated records that the only replica of a log does not open, and returns cause with Advise's advice.
+// RecordUnreplicated records that the only replica of a log cannot be opened, and returns cause with the advice of
+// Advise.
 func (in *Integrity) RecordUnreplicated(uid UID, dir string, cause error) error {
 	err := in.Advise(cause)
 	in.record(Corruption{Dir: dir, File: dir, Err: err, Unreplicated: true, log: uid})
@@ -90,7 +91,7 @@ func (in *Integrity) resolve(file string) bool {
 	return known
 }
 
-// recovered counts corrupt files that were passed over without loss.
+// recovered counts corrupt files that were skipped without data loss.
 func (in *Integrity) recovered(files int) {
 	in.detected.Add(int64(files))
 	in.repaired.Add(int64(files))

@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestLazyCommands: a lazy command shares the entry of the next one, behind it if nobody comes for a tick, and goes at once if somebody waits.
+// TestLazyCommands checks that a lazy command shares an entry with the next command, is flushed after a tick otherwise,
+// and is flushed immediately if a caller waits for it.
 func TestLazyCommands(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, err := Open(loneConfig(vfs.NewMemory(), newListMachine()))
@@ -52,7 +53,7 @@ func TestLazyCommands(t *testing.T) {
 	})
 }
 
-// TestLazyCommandsNeedNoRoom: whoever has decided something can have it written down while the budget is used up.
+// TestLazyCommandsBypassBudget checks that a lazy command is accepted while the proposal budget is exhausted.
 func TestLazyCommandsNeedNoRoom(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewFault(1)
@@ -78,7 +79,7 @@ func TestLazyCommandsNeedNoRoom(t *testing.T) {
 	})
 }
 
-// isDone does not wait, so that a lazy command stays where it is.
+// isDone checks a ticket without flushing a lazy command.
 func isDone(c *Ticket) bool {
 	select {
 	case <-c.done:

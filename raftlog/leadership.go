@@ -7,33 +7,33 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// IsLeader says whether this replica leads as far as it knows.
+// IsLeader reports whether this replica considers itself the leader.
 func (l *Log) IsLeader() bool { return l.view.Load().role == raft.StateLeader }
 
-// Leader returns the leader that this replica knows of, 0 if none, and the term.
+// Leader returns the known leader, or 0 if there is none, and the term.
 func (l *Log) Leader() (ReplicaID, Term) {
 	v := l.view.Load()
 	return ReplicaID(v.leader), Term(v.term)
 }
 
-// Serving says that this replica leads and has applied everything that was committed before its term.
+// Serving reports whether this replica is the leader and has applied everything committed before its term.
 func (l *Log) Serving() bool {
 	_, serving := l.servedTerm()
 	return serving
 }
 
-// servedTerm is the term in which this replica leads and serves; false if it doesn't.
+// servedTerm returns the current term and whether this replica is serving as its leader.
 func (l *Log) servedTerm() (Term, bool) {
 	v := l.view.Load()
 	return Term(v.term), v.role == raft.StateLeader && l.applier.servedTerm.Load() == v.term
 }
 
-// LeaderChanged returns a channel that is closed when Leader, IsLeader, Serving or NoMajority may have a new answer. To miss nothing,
-// take it before you ask them.
+// LeaderChanged returns a channel that is closed when the result of Leader, IsLeader, Serving or NoMajority may have
+// changed. To miss no change, get the channel before calling them.
 func (l *Log) LeaderChanged() <-chan struct{} { return l.leaderChanged.Next() }
 
-// Lead calls f in each term in which this replica serves as the leader. The context of f ends with that leadership. After f has returned,
-// it is called again in the next such term, never twice at a time. Lead returns when ctx ends or the replica stops.
+// Lead calls f once for each term in which this replica serves as the leader. The context of f is canceled when that
+// leadership ends. Calls to f never overlap. Lead returns when ctx is done or the replica stops.
 func (l *Log) Lead(ctx context.Context, f func(ctx context.Context, term Term)) {
 	led := Term(0)
 	for ctx.Err() == nil && l.ctx.Err() == nil {
@@ -51,7 +51,7 @@ func (l *Log) Lead(ctx context.Context, f func(ctx context.Context, term Term)) 
 	}
 }
 
-// leadTerm calls f with a context that ends when this replica doesn't lead in this term any more.
+// leadTerm calls f with a context that is canceled when this replica stops leading in this term.
 func (l *Log) leadTerm(ctx context.Context, term Term, f func(ctx context.Context, term Term)) {
 	ctx, end := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup

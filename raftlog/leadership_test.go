@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// terms notes in which terms a replica has led by what Lead told.
+// termRecorder records the terms for which Lead called a replica's callback.
 type terms struct {
 	mu      sync.Mutex
 	began   []Term
@@ -46,7 +46,7 @@ func (s *terms) now() (began []Term, leading bool) {
 	return slices.Clone(s.began), s.leading
 }
 
-// TestLeadFollowsTheLeadership: no time passes between a change of who serves and the moment at which Lead tells of it.
+// TestLeadFollowsTheLeadership checks that Lead reports a change of the serving leader without delay.
 func TestLeadFollowsTheLeadership(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		all := map[*simNode]*terms{}

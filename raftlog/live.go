@@ -8,30 +8,30 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Live are the options that may change while a log works.
+// Live holds the options that can be changed while a log is running.
 type Live struct {
 	Flush        Flush // Options.Flush
-	SegmentBytes int64 // Options.SegmentBytes, of the segments to come
-	// SnapshotBytesPerSecond is that of the options; it holds for files that are being pulled, too.
+	SegmentBytes int64 // Options.SegmentBytes; applies to new segments
+	// SnapshotBytesPerSecond is Options.SnapshotBytesPerSecond. It also applies to downloads in progress.
 	SnapshotBytesPerSecond int64
 	NoReadAhead            bool // Options.NoReadAhead
 	NoDirect               bool // Options.NoDirect
 }
 
-// Live are those of the options that may change.
+// Live returns the options that can be changed at run time.
 func (o Options) Live() Live {
 	return Live{o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond, o.NoReadAhead, o.NoDirect}
 }
 
-// With returns options in which they are others.
+// With returns a copy of o with the live options replaced by l.
 func (o Options) With(l Live) Options {
 	o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond = l.Flush, l.SegmentBytes, l.SnapshotBytesPerSecond
 	o.NoReadAhead, o.NoDirect = l.NoReadAhead, l.NoDirect
 	return o
 }
 
-// Configure changes them; a zero field means its default. When it returns, what is acknowledged from then on keeps the new promise;
-// with FlushSync, so does all that was acknowledged before.
+// Configure changes the live options; a zero field selects its default. After it returns, new acknowledgements have the
+// new durability. With FlushSync, all earlier acknowledged entries are durable too.
 func (l *Log) Configure(o Live) error {
 	o = l.opt.With(o).WithDefaults().Live()
 	if err := l.opt.With(o).Validate(); err != nil {
@@ -48,12 +48,13 @@ func (l *Log) Configure(o Live) error {
 	return errors.Join(l.resize(o.SegmentBytes), l.setFlush(o.Flush))
 }
 
-// resize makes appends wait for the segments' background work, so it does nothing where nothing has changed.
+// resize changes the segment size. That blocks appends on the segments' background work, so it is skipped if the size
+// is unchanged.
 func (l *Log) resize(segmentBytes int64) error {
 	if l.segmentBytes.Load() == segmentBytes {
 		return nil
 	}
-	l.writer.syncing.lock() // no snapshot replaces the segments meanwhile
+	l.writer.syncing.lock() // keeps a snapshot from replacing the segments meanwhile
 	defer l.writer.syncing.unlock()
 	if err := l.seg().SetSegmentBytes(wholeBlocks(segmentBytes)); err != nil {
 		return err
@@ -87,11 +88,11 @@ func (l *Log) setFlush(f Flush) error {
 	return l.noteFlush(f)
 }
 
-// asyncFile lies in a replica's directory while acknowledgements do not wait for the disk. It tells a start after a power failure
-// that some of them may be lost, whatever the options say by then.
+// asyncFile exists in a replica's directory while acknowledgements do not wait for a sync. After a power failure it
+// shows that acknowledged entries may be lost, even if the options have since changed.
 const asyncFile = "async"
 
-// noteFlush makes or removes that file.
+// persistFlushMode creates or removes asyncFile.
 func (l *Log) noteFlush(f Flush) error {
 	noted, err := l.notedAsync()
 	if err != nil || noted == (f == FlushAsync) {
@@ -104,7 +105,7 @@ func (l *Log) noteFlush(f Flush) error {
 		err = vfs.WriteFile(l.cfg.FS, name, nil)
 	}
 	if err != nil {
-		return fmt.Errorf("noting that the log is flushed in mode %s: %w", f, err)
+		return fmt.Errorf("recording flush mode %s: %w", f, err)
 	}
 	return nil
 }

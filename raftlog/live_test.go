@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestFlushChangesWhileALogWorks: what a replica may have lost when its machine goes down follows from how it acknowledged by then, not
-// from the options of the next start.
+// TestFlushModeChangesAtRunTime checks that whether a replica is unclean after a machine crash depends on its flush
+// mode at the time of the crash, not on the options of the next start.
 func TestFlushChangesWhileALogWorks(t *testing.T) {
 	for _, last := range []Flush{FlushAsync, FlushSync} {
 		runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
@@ -40,7 +40,8 @@ func TestFlushChangesWhileALogWorks(t *testing.T) {
 	}
 }
 
-// TestSegmentsChangeTheirSize: from the next segment on, and the files that were prepared for it are no obstacle.
+// TestSegmentSizeChangesAtRunTime checks that a new size applies from the next segment on, even if spare files have
+// already been prepared.
 func TestSegmentsChangeTheirSize(t *testing.T) {
 	fs := vfs.NewMemory()
 	l, _ := openLone(t, fs)
@@ -65,7 +66,7 @@ func TestSegmentsChangeTheirSize(t *testing.T) {
 	}
 }
 
-// TestCopiesChangeTheirPace: a new limit holds for files that are being copied already.
+// TestSnapshotRateChangesAtRunTime checks that a new rate limit applies to downloads in progress.
 func TestCopiesChangeTheirPace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, _ := openLone(t, vfs.NewMemory())

@@ -16,13 +16,13 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
 )
 
-// genesis is the index and term of a log's creation. It holds no entry, so that a replica that starts empty can only
-// begin with a snapshot, which tells it the membership.
+// genesis is the index and term at which a log is created. No entry is stored there, so an empty replica must start
+// from a snapshot, which gives it the membership.
 const genesis = 1
 
-// Log is one replica of a replicated log. Five goroutines work for it: the host owns the raft library, the writer the
-// segments' tail, the applier the machine; a fourth writes checkpoints and a fifth repairs corruption. All methods may
-// be called from any goroutine.
+// Log is one replica of a replicated log. It runs five goroutines: the host owns the raft library, the writer owns the
+// tail of the segments, the applier owns the state machine, a fourth writes checkpoints, and a fifth repairs
+// corruption. All methods may be called from any goroutine.
 type Log struct {
 	cfg    Config
 	opt    Options
@@ -42,20 +42,21 @@ type Log struct {
 	suspects suspects
 	faults   injectedFaults
 
-	view    atomic.Pointer[view] // what Status and the read path look at
+	view    atomic.Pointer[view] // read by Status and the read path
 	applied atomic.Uint64
 	waiters applyWaiters
 
 	leaderChanged notify.Broadcast
 	replacement   chan struct{} // see ReplacementReady
 
-	segmentBytes atomic.Int64 // Options.SegmentBytes, as it is now
-	noReadAhead  atomic.Bool  // Options.NoReadAhead, as it is now
-	noDirect     atomic.Bool  // Options.NoDirect, the same
-	pullRate     atomic.Int64 // Options.SnapshotBytesPerSecond, as it is now
-	configuring  turn         // one Configure at a time
+	segmentBytes atomic.Int64 // current Options.SegmentBytes
+	noReadAhead  atomic.Bool  // current Options.NoReadAhead
+	noDirect     atomic.Bool  // current Options.NoDirect
+	pullRate     atomic.Int64 // current Options.SnapshotBytesPerSecond
+	configuring  turn         // serializes Configure
 
-	// filesNeed is set by Open where a checkpoint was damaged: the machine's files may have been made of entries up to it.
+	// filesNeed is set by Open if a checkpoint was corrupt: the state machine's files may reflect entries up to this
+	// index.
 	filesNeed uint64
 
 	fork    atomic.Pointer[Fork]
@@ -67,7 +68,7 @@ type Log struct {
 	closed  error
 }
 
-// view is the host's latest picture, swapped as a whole.
+// view is an immutable snapshot of the host's raft state.
 type view struct {
 	term       uint64
 	leader     uint64
@@ -75,14 +76,14 @@ type view struct {
 	commit     uint64
 	conf       *raftpb.ConfState
 	alarm      string
-	leaderless time.Time // since when there is no leader; zero while there is one
+	leaderless time.Time // when the leader was lost; zero while there is a leader
 }
 
-// Open opens or creates a replica's log, restores the machine from the newest checkpoint and starts to work. A lone
-// voter has elected itself and applied all its log when Open returns; other replicas find their leader afterwards.
+// Open opens or creates a replica, restores the state machine from the newest checkpoint and starts the log. A single
+// voter has elected itself and applied its whole log when Open returns; other replicas find their leader later.
 //
-// Errors: ErrForeign where the directory is another log's or replica's, ErrUnclean where a replica with peers may have
-// lost what it acknowledged, one for which IsCorrupt holds where stored bytes are corrupt (see Repair).
+// Errors: ErrWrongLog if the directory belongs to another log or replica, ErrUnclean if a replica with peers may have
+// lost acknowledged entries, and an error for which IsCorrupt holds if stored data is corrupt (see Repair).
 func Open(cfg Config) (*Log, error) {
 	l, err := prepare(cfg)
 	if err != nil {
@@ -98,7 +99,7 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// prepare does everything of Open that needs no goroutine.
+// prepare does the part of Open that needs no goroutines.
 func prepare(cfg Config) (*Log, error) {
 	cfg.Options = cfg.Options.WithDefaults()
 	if err := cfg.Options.Validate(); err != nil {
@@ -108,7 +109,7 @@ func prepare(cfg Config) (*Log, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Replica == 0 {
-		return nil, fmt.Errorf("log %s: replica id 0 is not a replica", cfg.Dir)
+		return nil, fmt.Errorf("log %s: invalid replica id 0", cfg.Dir)
 	}
 	if cfg.Options.BootID == "" {
 		cfg.Options.BootID = hostBootID(cfg.FS)
@@ -124,8 +125,8 @@ func prepare(cfg Config) (*Log, error) {
 	l.suspects.wake, l.replacement = notify.NewSignal(), make(chan struct{})
 	l.inbox = newInbox(l.opt.OverlapBytes)
 	l.times = newTimes(cfg.Metrics)
-	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes that were written past the page cache.")
-	l.counters.hugePages = cfg.Metrics.Counter("duolog_log_huge_page_bytes_total", "Bytes that were read from the disk in huge pages, for readers that lag.")
+	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes written with direct I/O, bypassing the page cache.")
+	l.counters.hugePages = cfg.Metrics.Counter("duolog_log_huge_page_bytes_total", "Bytes read from disk into huge pages for lagging readers.")
 	l.ctx, l.stop = context.WithCancelCause(context.Background())
 	if err := l.openFiles(); err != nil {
 		return nil, fmt.Errorf("log %s: %w", cfg.Dir, err)
@@ -136,7 +137,7 @@ func prepare(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// openState restores the machine and sets up the goroutines' states.
+// openState restores the state machine and initializes the state of each goroutine.
 func (l *Log) openState() error {
 	newest := l.ckpt().Newest()
 	conf, err := confOf(newest)
@@ -147,7 +148,7 @@ func (l *Log) openState() error {
 		return fmt.Errorf("checkpoint %d: %w", newest.Index, err)
 	}
 	if got := l.cfg.Machine.Hash(); newest.Index > genesis && got != newest.Hash {
-		return fmt.Errorf("checkpoint %d restores to state hash %016x, was written at %016x: %w",
+		return fmt.Errorf("checkpoint %d restored to state hash %016x, expected %016x: %w",
 			newest.Index, got, newest.Hash, ErrDiverged)
 	}
 	l.applied.Store(newest.Index)
@@ -161,7 +162,7 @@ func (l *Log) openState() error {
 	return nil
 }
 
-// restored is the Checkpoint that a machine sees.
+// restoredCheckpoint is the Checkpoint passed to the state machine.
 type restored struct{ *checkpoint.Snapshot }
 
 func (r restored) Index() Index { return Index(r.Snapshot.Index) }
@@ -178,33 +179,33 @@ func (l *Log) start() {
 	}
 }
 
-// loneVoter says that this replica is the whole membership, as it knows it.
+// loneVoter reports whether this replica is the only member it knows of.
 func (l *Log) loneVoter() bool {
 	return soleVoter(l.view.Load().conf, l.cfg.Replica)
 }
 
-// awaitSelf waits until a lone voter leads and has applied what it had.
+// awaitSelf waits until a single voter is the leader and has applied its log.
 func (l *Log) awaitSelf() error {
 	ctx, cancel := context.WithTimeout(l.ctx, 10*time.Minute)
 	defer cancel()
 	return l.ReadIndex(ctx)
 }
 
-// fail stops the replica for good: its disk or its state cannot be trusted. It is safe to call from anywhere. Work that
-// ends because the replica is closing is no failure.
+// fail stops the replica permanently because its disk or state cannot be trusted. It is safe to call from any
+// goroutine. Errors caused by closing the replica are ignored.
 func (l *Log) fail(err error) {
 	if l.ctx.Err() != nil && errors.Is(err, ErrClosed) {
 		return
 	}
 	err = fmt.Errorf("%w: %w", ErrFailed, err)
 	if l.failure.CompareAndSwap(nil, &err) {
-		l.logger.Error("the replica stops", "err", err)
+		l.logger.Error("replica stopped after a failure", "err", err)
 		l.stop(err)
 		l.inbox.wake.Notify()
 	}
 }
 
-// Failed returns why the replica has stopped, nil while it works.
+// Failed returns the failure that stopped the replica, or nil.
 func (l *Log) Failed() error {
 	if p := l.failure.Load(); p != nil {
 		return *p
@@ -212,11 +213,11 @@ func (l *Log) Failed() error {
 	return nil
 }
 
-// Stopped is closed when the replica ends, by Close or by a failure.
+// Stopped returns a channel that is closed when the replica stops, by Close or by a failure.
 func (l *Log) Stopped() <-chan struct{} { return l.ctx.Done() }
 
-// Close stops the replica, syncs its log and marks it clean. Proposals that were not placed get ErrClosed, those that
-// were placed and not applied get ErrUnknownOutcome.
+// Close stops the replica, syncs its log and marks it clean. Proposals that were not appended get ErrClosed; those
+// appended but not applied get ErrUnknownOutcome.
 func (l *Log) Close() error {
 	l.closing.Do(func() {
 		l.stop(ErrClosed)
@@ -224,11 +225,11 @@ func (l *Log) Close() error {
 		l.tasks.Wait()
 		l.applier.awaitCheckpoint()
 		l.installReplacement()
-		l.seg().SetCommit(l.applied.Load()) // what is applied is here; a higher index might speak of entries that are not
+		l.seg().SetCommit(l.applied.Load()) // applied entries are stored locally; a higher index might refer to entries that are not
 		l.closed = l.seg().Close()
 		l.files.Load().close()
 		if err := l.Failed(); err != nil {
-			l.closed = nil // it was reported when it happened; the files are as recovery expects them
+			l.closed = nil // already reported by fail; the files are in a recoverable state
 		}
 	})
 	return l.closed

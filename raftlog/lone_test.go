@@ -45,7 +45,7 @@ func mustPropose(t *testing.T, l *Log, c Command) any {
 func TestResultsComeOutOfApply(t *testing.T) {
 	l, m := openLone(t, vfs.NewMemory())
 	defer closeLog(t, l)
-	applied := func() Index { // results come out a moment before the log counts their entry
+	applied := func() Index { // results are delivered just before the applied index advances
 		t.Helper()
 		must.OK(t, l.ReadIndex(t.Context()))
 		return l.Applied()
@@ -134,7 +134,7 @@ func TestRestartReplaysLittleAndRestoresTheRest(t *testing.T) {
 		if m2.restored <= genesis {
 			t.Fatalf("round %d: no checkpoint was used", round)
 		}
-		if replay := len(m2.order); replay > 160 { // commands wait when four times CheckpointBytes are in no checkpoint
+		if replay := len(m2.order); replay > 160 { // proposals block once four times CheckpointBytes are not checkpointed
 			t.Fatalf("round %d: %d commands were replayed", round, replay)
 		}
 		if m2.fell || m.fell {
@@ -153,7 +153,7 @@ func TestCompactReclaimsSegments(t *testing.T) {
 	}
 	before := len(l.Segments())
 	must.OK(t, l.Checkpoint())
-	if err := l.Checkpoint(); err != nil { // the older of two bounds what may go
+	if err := l.Checkpoint(); err != nil { // the older of the two checkpoints limits compaction
 		t.Fatal(err)
 	}
 	must.OK(t, l.Compact(l.Applied()))
@@ -211,8 +211,8 @@ func TestCloseAnswersEverybody(t *testing.T) {
 	}
 }
 
-// TestWriteErrorStopsTheReplica: after a failed write or sync nothing more is acknowledged, and a restart has everything
-// that was.
+// TestWriteErrorStopsTheReplica checks that nothing is acknowledged after a failed write or sync, and that a restart
+// recovers everything acknowledged before.
 func TestWriteErrorStopsTheReplica(t *testing.T) {
 	for _, kind := range []vfs.Kind{vfs.OpWrite, vfs.OpSync} {
 		fs := vfs.NewFault(1)
@@ -244,14 +244,14 @@ func TestWriteErrorStopsTheReplica(t *testing.T) {
 	}
 }
 
-// TestPowerLossAtEveryOperation runs a lone voter through appends, rolls, checkpoints, compaction and a clean stop, with
-// the power failing at every operation of the disk: what was acknowledged is there after the restart, nothing that was
-// never proposed is, and the log goes on.
+// TestPowerLossAtEveryOperation runs a single voter through appends, rolls, checkpoints, compaction and a clean stop,
+// with a power failure at each disk operation. After the restart, every acknowledged command is present, nothing
+// unproposed is, and the log accepts writes.
 func TestPowerLossAtEveryOperation(t *testing.T) {
 	const commands = 24
 	run := func(fs vfs.FS) (acked int) {
 		cfg := loneConfig(fs, newListMachine())
-		cfg.Options.CheckpointBytes = 1 << 40 // by hand, so that the operations come in a fixed order
+		cfg.Options.CheckpointBytes = 1 << 40 // checkpoint manually, so that the order of operations is fixed
 		cfg.Options.Foreground = true
 		l, err := Open(cfg)
 		if err != nil {
@@ -296,7 +296,8 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 	}
 }
 
-// TestBootIDOfThisMachine: on a real disk under Linux the log tells a process crash from a machine crash by itself.
+// TestBootIDOfThisMachine checks that on a real disk under Linux the log can distinguish a process crash from a machine
+// crash.
 func TestBootIDOfThisMachine(t *testing.T) {
 	if got := hostBootID(vfs.NewMemory()); got != "" {
 		t.Fatalf("boot id %q for a log in memory", got)

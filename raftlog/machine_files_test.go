@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
 )
 
-// keep makes a file of the machine's, of what is applied now.
+// createMachineFile creates a state machine file that reflects the entries applied so far.
 func keep(l *Log, text string) (string, error) {
 	w, err := l.Files().Create("TESTTEST")
 	if err != nil {
@@ -38,8 +38,8 @@ func kept(t *testing.T, l *Log) (texts []string) {
 	return texts
 }
 
-// TestMachineFilesInSnapshots: a replica that takes in a snapshot has the machine's files, and the state that they were made of. The leader
-// makes and removes more of them meanwhile.
+// TestMachineFilesInSnapshots checks that a replica that installs a snapshot gets the state machine's files and the
+// state they were built from, while the leader creates and removes more files.
 func TestMachineFilesInSnapshots(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
@@ -79,7 +79,8 @@ func TestMachineFilesInSnapshots(t *testing.T) {
 	})
 }
 
-// TestMachineFilesInCopies: a backup has the machine's files, also those that go meanwhile; Verify and Restore read them.
+// TestMachineFilesInCopies checks that a backup includes the state machine's files, even those deleted during the
+// backup, and that Verify and Restore read them.
 func TestMachineFilesInCopies(t *testing.T) {
 	l, _ := openLone(t, vfs.NewMemory())
 	defer closeLog(t, l)
@@ -122,8 +123,8 @@ func TestMachineFilesInCopies(t *testing.T) {
 	}
 }
 
-// TestOfferAfterADamagedCheckpoint: when the newest checkpoint was damaged, the one before does not go together with files that were made of
-// later entries.
+// TestOfferAfterCorruptCheckpoint checks that if the newest checkpoint is corrupt, the previous one is not offered with
+// files built from later entries.
 func TestOfferAfterADamagedCheckpoint(t *testing.T) {
 	fs := vfs.NewMemory()
 	l, _ := openLone(t, fs)
@@ -144,12 +145,12 @@ func TestOfferAfterADamagedCheckpoint(t *testing.T) {
 	if _, _, err := l.makeOffer(); err == nil {
 		t.Error("a snapshot without what its files were made of is offered")
 	}
-	if c, err := l.Copy(t.Context()); err != nil || uint64(c.Index) < newest { // it makes a checkpoint first
+	if c, err := l.Copy(t.Context()); err != nil || uint64(c.Index) < newest { // Copy writes a checkpoint first
 		t.Errorf("a copy: %+v, %v", c, err)
 	}
 }
 
-// hookedFS calls a function, once, before it tells the size of a file of the machine's.
+// hookedFS calls a function once, before it returns the size of a state machine file.
 type hookedFS struct {
 	vfs.FS
 	before func()
@@ -163,7 +164,8 @@ func (f *hookedFS) Size(name string) (int64, error) {
 	return f.FS.Size(name)
 }
 
-// TestMachineFilesChangeWhileOffered: the log of a copy may lack what only the newest file has, so the copy must have that one.
+// TestMachineFilesChangeWhileOffered checks that a copy includes the newest file, because its log may lack data that
+// only that file has.
 func TestMachineFilesChangeWhileOffered(t *testing.T) {
 	fs := &hookedFS{FS: vfs.NewMemory()}
 	l, _ := openLone(t, fs)

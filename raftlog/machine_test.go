@@ -11,8 +11,8 @@ import (
 	"sync"
 )
 
-// listMachine keeps what was applied: the commands in order, and a map that the commands "key=value" set. Kind 1 sets,
-// kind 2 is refused with errRefused, kind 3 is large and only counted.
+// listMachine records the applied commands in order, and a map that "key=value" commands set. Kind 1 sets a key, kind 2
+// fails with errRejected, and kind 3 is large and only counted.
 type listMachine struct {
 	mu       sync.Mutex
 	order    []string // index:body
@@ -22,11 +22,11 @@ type listMachine struct {
 	restored Index
 	closed   []SegmentInfo
 	lastTime int64
-	fell     bool // log time went back
+	fell     bool // log time decreased
 }
 
 var (
-	errRefused = errors.New("refused by the machine")
+	errRefused = errors.New("rejected by the state machine")
 	hashSeed   = maphash.MakeSeed()
 )
 
@@ -57,7 +57,7 @@ func (m *listMachine) Apply(e *Entry, results []any) {
 	}
 }
 
-// The hash and the position in time are a record of their own, so that Restore returns to them.
+// The hash and the log time are stored in a separate record, so that Restore recovers them.
 func (m *listMachine) Freeze() Frozen {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,13 +15,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// AddLearner adds a replica that receives the log and does not vote. Its id must be higher than any that was ever a
-// member: ids are issued once. Errors: ErrMembership, ErrNotLeader, ErrUnknownOutcome.
+// AddLearner adds a replica that receives the log but does not vote. Ids are never reused, so id must be higher than
+// that of any past member. Errors: ErrMembership, ErrNotLeader, ErrUnknownOutcome.
 func (l *Log) AddLearner(ctx context.Context, id ReplicaID) error {
 	return l.changeMember(ctx, raftpb.ConfChangeAddLearnerNode, id)
 }
 
-// Promote makes a learner a voter. The caller sees to it that the learner has caught up (Status.Progress).
+// Promote makes a learner a voter. The caller must ensure that the learner has caught up (Status.Progress).
 func (l *Log) Promote(ctx context.Context, id ReplicaID) error {
 	return l.changeMember(ctx, raftpb.ConfChangeAddNode, id)
 }
@@ -31,11 +31,11 @@ func (l *Log) Demote(ctx context.Context, id ReplicaID) error {
 	return l.changeMember(ctx, raftpb.ConfChangeAddLearnerNode, id, demotion)
 }
 
-// demotion stands behind the mark of a change that makes a voter a learner. Without it, a learner is to be added, and the id of a
-// voter is a mistake.
+// demotion follows the mark of a change that makes a voter a learner. Without it, the change adds a learner, and a
+// voter's id is an error.
 const demotion = 'd'
 
-// Remove takes a replica out. It can come back only under a new id.
+// Remove removes a replica. It can rejoin only under a new id.
 func (l *Log) Remove(ctx context.Context, id ReplicaID) error {
 	return l.changeMember(ctx, raftpb.ConfChangeRemoveNode, id)
 }
@@ -60,7 +60,8 @@ func (l *Log) changeMember(ctx context.Context, kind raftpb.ConfChangeType, id R
 	}
 }
 
-// proposeChange puts a membership change into the log. Its context names the proposal, so that Apply can answer it.
+// proposeChange appends a membership change. The change's context identifies the proposal, so that the applier can
+// complete it.
 func (h *host) proposeChange(kind raftpb.ConfChangeType, id uint64, done chan<- error, more []byte) error {
 	if h.role != raft.StateLeader {
 		return h.notLeading()
@@ -80,8 +81,8 @@ func (h *host) proposeChange(kind raftpb.ConfChangeType, id uint64, done chan<- 
 	return nil
 }
 
-// checkChange answers the change that was just proposed if the library has put an empty entry in its place: it does so
-// while an earlier one is not applied.
+// checkChange fails the change just proposed if the raft library replaced it with an empty entry, which it does while
+// an earlier change is unapplied.
 func (h *host) checkChange(entries []*raftpb.Entry) {
 	if h.proposed == 0 {
 		return
@@ -92,22 +93,22 @@ func (h *host) checkChange(entries []*raftpb.Entry) {
 	})
 	if done, ok := h.changes[h.proposed]; ok && !placed {
 		delete(h.changes, h.proposed)
-		done <- fmt.Errorf("%w: an earlier one is not applied yet", ErrMembership)
+		done <- fmt.Errorf("%w: an earlier change is still pending", ErrMembership)
 	}
 	h.proposed = 0
 }
 
-// markBytes is the length of a mark.
+// markBytes is the length of a changeMark.
 const markBytes = 24
 
-// changeMark names a change that was proposed by this incarnation of the replica.
+// changeMark identifies a change proposed by this incarnation of the replica.
 func (h *host) changeMark(serial uint64) []byte {
 	mark := binary.LittleEndian.AppendUint64(nil, uint64(h.l.cfg.Replica))
 	mark = binary.LittleEndian.AppendUint64(mark, h.incarnation)
 	return binary.LittleEndian.AppendUint64(mark, serial)
 }
 
-// forgetChanges answers those who wait for a change: without leadership nobody here can tell what becomes of it.
+// abandonChanges fails pending changes after a loss of leadership, because their outcome is unknown.
 func (h *host) forgetChanges() {
 	for serial, done := range h.changes {
 		done <- ErrUnknownOutcome
@@ -115,8 +116,8 @@ func (h *host) forgetChanges() {
 	}
 }
 
-// changeMembers applies a committed change. The library changes its configuration on the host goroutine; the machine
-// waits for that, so that a checkpoint's membership fits its index.
+// changeMembers applies a committed change. The raft library updates its configuration on the host goroutine; the
+// applier waits for that, so that a checkpoint's membership matches its index.
 func (a *applier) changeMembers(c *committed) error {
 	change := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(c.payload.prefix, change); err != nil {
@@ -133,12 +134,13 @@ func (a *applier) changeMembers(c *committed) error {
 		for _, id := range slices.Concat(conf.Voters, conf.Learners) {
 			a.top = max(a.top, id)
 		}
-		a.saver.want() // a checkpoint that knows the members, for new ones and for the next start
+		a.saver.want() // checkpoint the new membership, for new members and for the next start
 	}
 	return nil
 }
 
-// refuse says why a change may not take effect: the same answer on every replica, from the log alone.
+// validateChange returns an error if a change must not take effect. The result depends only on the log, so it is the
+// same on every replica.
 func (a *applier) refuse(change *raftpb.ConfChangeV2) error {
 	for _, c := range change.Changes {
 		id := c.GetNodeId()
@@ -152,18 +154,18 @@ func (a *applier) refuse(change *raftpb.ConfChangeV2) error {
 				continue
 			}
 			if voter || learner {
-				return fmt.Errorf("%w: replica %d is a member already", ErrMembership, id)
+				return fmt.Errorf("%w: replica %d is already a member", ErrMembership, id)
 			}
 			if id <= a.top {
 				return &UsedIDError{Replica: ReplicaID(id), Highest: ReplicaID(a.top)}
 			}
 		case raftpb.ConfChangeAddNode:
 			if !learner {
-				return fmt.Errorf("%w: replica %d is no learner", ErrMembership, id)
+				return fmt.Errorf("%w: replica %d is not a learner", ErrMembership, id)
 			}
 		case raftpb.ConfChangeRemoveNode:
 			if !voter && !learner {
-				return fmt.Errorf("%w: replica %d is no member", ErrMembership, id)
+				return fmt.Errorf("%w: replica %d is not a member", ErrMembership, id)
 			}
 			if voter && len(a.conf.Voters) == 1 {
 				return fmt.Errorf("%w: replica %d is the last voter", ErrMembership, id)
@@ -173,14 +175,14 @@ func (a *applier) refuse(change *raftpb.ConfChangeV2) error {
 	return nil
 }
 
-// applyChange runs on the host. It returns the new membership, nil if the change was refused.
+// applyChange runs on the host. It returns the new membership, or nil if the change was rejected.
 func (h *host) applyChange(index uint64, change *raftpb.ConfChangeV2, refused error) *raftpb.ConfState {
 	var conf *raftpb.ConfState
 	if refused == nil {
 		conf = proto.Clone(h.rn.ApplyConfChange(change)).(*raftpb.ConfState)
 		h.clock.members(conf.Voters)
 		h.publish(conf)
-		h.l.logger.Info("membership", "voters", conf.Voters, "learners", conf.Learners)
+		h.l.logger.Info("membership changed", "voters", conf.Voters, "learners", conf.Learners)
 	}
 	for serial, done := range h.changes {
 		if bytes.HasPrefix(change.Context, h.changeMark(serial)) {
@@ -191,14 +193,15 @@ func (h *host) applyChange(index uint64, change *raftpb.ConfChangeV2, refused er
 	return conf
 }
 
-// settledChange is an applied change whose proposer is not answered yet.
+// appliedChange is an applied change whose proposer has not been notified yet.
 type settledChange struct {
 	index   uint64
 	outcome error
 	done    chan<- error
 }
 
-// answerChanges tells proposers of changes that the library knows to be applied: from then on it takes the next one.
+// completeChanges notifies the proposers of changes that the raft library has seen applied. Only then does it accept
+// the next change.
 func (h *host) answerChanges() {
 	if len(h.settled) == 0 {
 		return
@@ -212,13 +215,13 @@ func (h *host) answerChanges() {
 	})
 }
 
-// Transfer asks the leader, which this replica must be, to hand over to a voter that has caught up, or to the best one
-// if id is 0. It returns when another replica leads, or when the voter has not taken over within an election timeout: its messages
-// may be lost, or the others do not vote for it. Proposals wait meanwhile.
+// Transfer transfers leadership from this replica, which must be the leader, to a caught-up voter, or to the best one
+// if id is 0. It returns when another replica leads, or when the voter has not taken over within an election timeout,
+// because its messages were lost or the others did not vote for it. Proposals wait in the meantime.
 func (l *Log) Transfer(ctx context.Context, id ReplicaID) error {
 	ctx, missed := context.WithCancelCause(ctx)
 	defer missed(nil)
-	// Each time that a leader has counted who is in reach, it forgets them until the answers to its next heartbeat.
+	// After each quorum check, the leader marks all followers inactive until they respond to the next heartbeat.
 	patience := time.After(time.Duration(l.opt.ElectionTicks) * l.opt.Tick)
 	for {
 		err := l.transfer(id, missed)
@@ -239,7 +242,7 @@ func (l *Log) Transfer(ctx context.Context, id ReplicaID) error {
 	return l.awaitLeader(ctx, func(leader uint64) bool { return leader != uint64(l.cfg.Replica) })
 }
 
-// HandOver gives the leadership away before a clean stop: it tries until another replica leads, or ctx ends.
+// HandOver transfers leadership before a clean shutdown. It retries until another replica leads or ctx is done.
 func (l *Log) HandOver(ctx context.Context) error {
 	for {
 		if err := l.Transfer(ctx, 0); !errors.Is(err, errNotTaken) {
@@ -248,7 +251,7 @@ func (l *Log) HandOver(ctx context.Context) error {
 	}
 }
 
-// transfer begins a change of leadership. If it leads nowhere, missed is told.
+// transfer starts a leadership transfer. If the transfer fails, missed is called.
 func (l *Log) transfer(id ReplicaID, missed context.CancelCauseFunc) error {
 	result := make(chan error, 1)
 	if !l.inbox.call(func() {
@@ -263,13 +266,13 @@ func (l *Log) transfer(id ReplicaID, missed context.CancelCauseFunc) error {
 	return <-result
 }
 
-// errNobodyInReach says that no follower has answered lately.
-var errNobodyInReach = fmt.Errorf("%w: no voter is in reach", ErrMembership)
+// errNoReachableVoter means that no follower has responded recently.
+var errNobodyInReach = fmt.Errorf("%w: no voter is reachable", ErrMembership)
 
-// errNotTaken says that the leadership is where it was.
-var errNotTaken = errors.New("the voter did not take over in time")
+// errTransferTimeout means that leadership did not change.
+var errNotTaken = errors.New("leadership transfer timed out")
 
-// transferMissed tells those who wait for another leader that this replica goes on to lead, or does so again.
+// transferMissed notifies the callers of Transfer that this replica is still, or again, the leader.
 func (h *host) transferMissed() {
 	h.transfer = false
 	for _, missed := range h.handing {
@@ -292,7 +295,7 @@ func (h *host) transferTo(id uint64) error {
 	return nil
 }
 
-// bestFollower is the voter in reach with the longest log, 0 if there is none.
+// bestFollower returns the reachable voter with the longest log, or 0 if there is none.
 func (h *host) bestFollower() (best uint64) {
 	var match uint64
 	h.rn.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
@@ -303,18 +306,18 @@ func (h *host) bestFollower() (best uint64) {
 	return best
 }
 
-// yieldLeadership hands over because this replica cannot do the leader's work.
+// yieldLeadership transfers leadership because this replica cannot do the leader's work.
 func (h *host) yieldLeadership(why string) {
 	if h.transfer {
 		return
 	}
 	if id := h.bestFollower(); id != 0 {
-		h.l.logger.Warn("handing over leadership", "to", id, "why", why)
+		h.l.logger.Warn("transferring leadership", "to", id, "reason", why)
 		_ = h.transferTo(id)
 	}
 }
 
-// Campaign makes this replica stand for election now. Tests and operators use it.
+// Campaign makes this replica start an election immediately. Tests and operators use it.
 func (l *Log) Campaign() {
 	l.inbox.call(func() { l.host.campaign() })
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// What is released is overwritten in all tests of this package, simulations included.
+// Released memory is poisoned in all tests of this package, including simulations.
 func init() { memory.Poison(true) }
 
-// evenMachine wants every command's body to be one byte, repeated.
+// uniformMachine checks that every command's body is one repeated byte.
 type evenMachine struct {
 	nullMachine
 	uneven error
@@ -35,9 +35,8 @@ func uneven(e *Entry) error {
 	return nil
 }
 
-// Proposers use their memory again as soon as they have their answers, the log uses its own again as soon as its cache has
-// forgotten an entry, and nobody ever sees other bytes than were proposed: not Apply, not who reads the newest entries, not
-// the disk.
+// Proposers reuse their memory as soon as they have their results, and the log reuses its own as soon as an entry
+// leaves its cache. Apply, tailing readers and the disk must still see exactly the proposed bytes.
 func TestMemoryIsUsedAgain(t *testing.T) {
 	m := &evenMachine{}
 	cfg := loneConfig(vfs.NewMemory(), m)
@@ -89,7 +88,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	}
 }
 
-// Leader and followers use their entries' memory again as soon as the caches have forgotten them.
+// Leader and followers reuse an entry's memory as soon as it leaves their caches.
 func TestMemoryOfAClusterIsUsedAgain(t *testing.T) {
 	p := quietProfile(3)
 	p.options.TailBytes = 64 << 10
@@ -128,12 +127,12 @@ func TestMemoryOfAClusterIsUsedAgain(t *testing.T) {
 	})
 }
 
-// A lone voter that gets peers uses the memory of entries again only when those have them, also of entries that were on their way, or in
-// the cache, when it got them. The network of the simulation looks at messages when they arrive.
+// A single voter that gains peers must not reuse an entry's memory before it has been sent, even if the entry was in
+// flight or cached when the peers were added. The simulated network checks messages on arrival.
 func TestMemoryOfALogThatGetsPeers(t *testing.T) {
 	p := quietProfile(1)
-	p.options.TailBytes = 8 << 10   // what is written while a message is on its way is more
-	p.options.InflightMessages = 64 // an entry leaves at once
+	p.options.TailBytes = 8 << 10   // less than is written while a message is in flight
+	p.options.InflightMessages = 64 // entries are sent immediately
 	p.weather = simWeather{minDelay: 50 * time.Millisecond, maxDelay: 60 * time.Millisecond}
 	runCluster(t, p, func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
@@ -153,7 +152,7 @@ func TestMemoryOfALogThatGetsPeers(t *testing.T) {
 		}
 		writeOn()
 		must.OK(t, <-added)
-		w.agree(t) // it has caught up
+		w.agree(t) // the new peer has caught up
 		writeOn()
 		w.agree(t)
 		if joined, _ := next.running(); joined.Applied() != l.Applied() || joined.Applied() == 0 {
@@ -162,7 +161,7 @@ func TestMemoryOfALogThatGetsPeers(t *testing.T) {
 	})
 }
 
-// Who stops looking at the newest entries lets go of all that he was given.
+// A scan of recent entries that stops early releases all entries that it holds.
 func TestAScanThatEndsEarlyReleases(t *testing.T) {
 	cfg := loneConfig(vfs.NewMemory(), &nullMachine{})
 	cfg.Options.TailBytes = 16 * int64(smallOptions.BundleBytes)
@@ -180,7 +179,7 @@ func TestAScanThatEndsEarlyReleases(t *testing.T) {
 	if err := l.ScanTo(Index(l.seg().First()), l.Applied(), func(*Entry) error { return stop }); !errors.Is(err, stop) {
 		t.Fatal(err)
 	}
-	for range 20 { // the cache forgets the first
+	for range 20 { // evict the first entries from the cache
 		propose()
 	}
 	if seen.Bytes() != nil {

@@ -12,36 +12,36 @@ import (
 	"github.com/duolog/duolog/internal/memory"
 )
 
-// Message is one message to another replica, as a gather list: bodies of entries are not copied. A transport sends the
-// buffers one after another as one frame, and the other side gives that frame to Step.
+// Message is one message to another replica, as a list of buffers, so that entry bodies are not copied. A transport
+// sends the buffers in order as one frame, and the receiver passes that frame to Step.
 type Message struct {
 	bufs [][]byte
 	size int
-	held []*memory.Block // where entries lie
+	held []*memory.Block // memory that backs the entries
 }
 
-// Release says that nobody looks at the buffers any more, so that their memory can be used again. It is called once at most; a
-// transport that does not know when it is done never does, and leaves them to the garbage collector.
+// Release allows the buffers' memory to be reused. It must be called at most once, when the buffers are no longer
+// referenced. A transport that cannot tell when that is never calls it and leaves the buffers to the garbage collector.
 func (m Message) Release() {
 	for _, block := range m.held {
 		block.Release()
 	}
 }
 
-// Buffers is the message's bytes. They must not be changed.
+// Buffers returns the message's bytes, which must not be modified.
 func (m Message) Buffers() [][]byte { return m.bufs }
 
 // Size is the sum of the buffers' lengths.
 func (m Message) Size() int { return m.size }
 
-// Bulk says that the message carries log, or belongs behind one that does. Such messages of one log should keep their order;
-// the others should not have to wait for them.
+// Bulk reports whether the message carries log data or must follow a message that does. A log's bulk messages should
+// keep their order, and other messages should not wait for them.
 func (m Message) Bulk() bool {
 	kind := raftpb.MessageType(m.bufs[0][2])
 	return kind == raftpb.MsgApp || kind == raftpb.MsgSnap
 }
 
-// Sender is the replica that a message comes from; false if it is no message.
+// Sender returns the replica that sent an encoded message, or false if b is too short.
 func Sender(b []byte) (ReplicaID, bool) {
 	const at = 3 + 8
 	if len(b) < at+8 {
@@ -50,32 +50,31 @@ func Sender(b []byte) (ReplicaID, bool) {
 	return ReplicaID(binary.LittleEndian.Uint64(b[at:])), true
 }
 
-// ErrBadMessage says that a peer's message cannot be decoded.
-var ErrBadMessage = errors.New("the peer message cannot be decoded")
+// ErrBadMessage means that a peer's message cannot be decoded.
+var ErrBadMessage = errors.New("invalid peer message")
 
-// ErrOtherReplica is ErrBadMessage for what is meant for another replica. One that began anew gets what the others still send to its
-// predecessor, until the members are changed.
-var ErrOtherReplica = fmt.Errorf("%w: it is for another replica", ErrBadMessage)
+// ErrOtherReplica is ErrBadMessage for a message addressed to another replica. A recreated replica receives messages
+// for its predecessor until the membership is changed.
+var ErrOtherReplica = fmt.Errorf("%w: addressed to another replica", ErrBadMessage)
 
-// A message is: version (1 byte), flags, type, then fixed fields (little endian), the context and snapshot with their
-// lengths, the entries' headers, a CRC-32C of all that, and the entries' payloads. Payloads carry their own checksum in
-// their header. See docs/format/message.md.
+// A message consists of: version (1 byte), flags, type, fixed fields (little-endian), the context and snapshot with
+// their lengths, the entry headers, a CRC-32C of all of these, and the entry payloads. Each payload's checksum is in
+// its entry header. See docs/format/message.md.
 const (
 	messageVersion  = 1
 	messageFixed    = 3 + 8*9 + 4*3
 	messageEntry    = 1 + 8 + 8 + 4 + 4
 	flagReject      = 1
 	maxPeerEntries  = 1 << 20
-	maxInboxMessage = 64 << 20 // bytes of peers' messages that wait for the host
+	maxInboxMessage = 64 << 20 // limit on the bytes of peer messages queued for the host
 )
 
-// encode puts a library message into this log's framing. Entries of this leader that are still pending are gathered
-// from their parts.
+// encode encodes a raft message in this package's format. Pending entries of this leader are gathered from their parts.
 func (h *host) encode(m *raftpb.Message) Message {
 	le := binary.LittleEndian
 	snap := []byte{}
 	if m.Snapshot != nil && m.Snapshot.GetMetadata().GetIndex() > 0 {
-		snap, _ = proto.Marshal(m.Snapshot) // a message built by this process always marshals
+		snap, _ = proto.Marshal(m.Snapshot) // a locally built snapshot always marshals
 	}
 	head := make([]byte, 0, messageFixed+len(m.Context)+len(snap)+len(m.Entries)*messageEntry+4)
 	var flags byte
@@ -127,14 +126,14 @@ type incoming struct {
 	message *raftpb.Message
 	sent    int64         // the sender's clock, in ms
 	sums    []uint32      // the checksums of the entries' payloads
-	memory  *memory.Block // where all of it lies, held once
+	memory  *memory.Block // backs the whole message; one reference
 }
 
-// decodeMessage is the inverse of encode; the result shares b.
+// decodeMessage is the inverse of encode. The result aliases b.
 func decodeMessage(b []byte) (*incoming, error) {
 	le := binary.LittleEndian
 	if len(b) < messageFixed+4 || b[0] != messageVersion {
-		return nil, fmt.Errorf("%w: %d bytes are no message of version %d", ErrBadMessage, len(b), messageVersion)
+		return nil, fmt.Errorf("%w: %d bytes do not start with a version %d header", ErrBadMessage, len(b), messageVersion)
 	}
 	var f [9]uint64
 	for i := range f {
@@ -144,11 +143,11 @@ func decodeMessage(b []byte) (*incoming, error) {
 	context, snap, count := int(le.Uint32(b[at:])), int(le.Uint32(b[at+4:])), int(le.Uint32(b[at+8:]))
 	at += 12
 	if count > maxPeerEntries || context > len(b) || snap > len(b) || at+context+snap+count*messageEntry+4 > len(b) {
-		return nil, fmt.Errorf("%w: its parts do not fit into %d bytes", ErrBadMessage, len(b))
+		return nil, fmt.Errorf("%w: field lengths exceed the message size of %d bytes", ErrBadMessage, len(b))
 	}
 	headEnd := at + context + snap + count*messageEntry
 	if crc32c.Sum(b[:headEnd]) != le.Uint32(b[headEnd:]) {
-		return nil, fmt.Errorf("%w: wrong checksum", ErrBadMessage)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrBadMessage)
 	}
 	kind := raftpb.MessageType(b[2])
 	if _, known := raftpb.MessageType_name[int32(kind)]; !known {
@@ -177,13 +176,13 @@ func decodeMessage(b []byte) (*incoming, error) {
 	return in, nil
 }
 
-// decodeEntries reads count entry headers at head, and their payloads at body, which must fill b to its end. It returns the payloads'
-// checksums, too.
+// decodeEntries decodes count entry headers at offset head and their payloads at offset body, which must extend to the
+// end of b. It also returns the payload checksums.
 func decodeEntries(b []byte, head, body, count int) ([]*raftpb.Entry, []uint32, error) {
 	le := binary.LittleEndian
 	if count == 0 {
 		if body != len(b) {
-			return nil, nil, fmt.Errorf("%w: %d bytes too many", ErrBadMessage, len(b)-body)
+			return nil, nil, fmt.Errorf("%w: %d trailing bytes", ErrBadMessage, len(b)-body)
 		}
 		return nil, nil, nil
 	}
@@ -192,12 +191,12 @@ func decodeEntries(b []byte, head, body, count int) ([]*raftpb.Entry, []uint32, 
 		h := b[head+i*messageEntry:]
 		index, term, length, crc := le.Uint64(h[1:]), le.Uint64(h[9:]), int(le.Uint32(h[17:])), le.Uint32(h[21:])
 		if length > len(b)-body {
-			return nil, nil, fmt.Errorf("%w: entry %d claims %d bytes of %d", ErrBadMessage, index, length, len(b)-body)
+			return nil, nil, fmt.Errorf("%w: entry %d has length %d, but only %d bytes remain", ErrBadMessage, index, length, len(b)-body)
 		}
 		data := b[body : body+length : body+length]
 		body += length
 		if crc32c.Sum(data) != crc {
-			return nil, nil, fmt.Errorf("%w: entry %d has a wrong checksum", ErrBadMessage, index)
+			return nil, nil, fmt.Errorf("%w: checksum mismatch in entry %d", ErrBadMessage, index)
 		}
 		e := &raftpb.Entry{Index: &index, Term: &term, Type: raftpb.EntryNormal.Enum()}
 		if h[0] == frameConfChange {
@@ -209,13 +208,14 @@ func decodeEntries(b []byte, head, body, count int) ([]*raftpb.Entry, []uint32, 
 		entries[i], sums[i] = e, crc
 	}
 	if body != len(b) {
-		return nil, nil, fmt.Errorf("%w: %d bytes too many", ErrBadMessage, len(b)-body)
+		return nil, nil, fmt.Errorf("%w: %d trailing bytes", ErrBadMessage, len(b)-body)
 	}
 	return entries, sums, nil
 }
 
-// Step takes a message of a peer: the bytes of one Message. The log keeps b, and holds where that lies as long as it does; where is nil if
-// that is the garbage collector's. It never blocks; a message that finds no room is dropped, as a network would. Errors: ErrBadMessage.
+// Step receives the bytes of one Message from a peer. The log retains b and holds a reference to block for as long;
+// block is nil if b is garbage-collected. Step never blocks: if the queue is full, the message is dropped, as a network
+// might drop it. Errors: ErrBadMessage.
 func (l *Log) Step(b []byte, where *memory.Block) error {
 	in, err := decodeMessage(b)
 	if err != nil {
@@ -223,15 +223,15 @@ func (l *Log) Step(b []byte, where *memory.Block) error {
 	}
 	m := in.message
 	if m.GetTo() != uint64(l.cfg.Replica) {
-		return fmt.Errorf("%w, %d, this is %d", ErrOtherReplica, m.GetTo(), l.cfg.Replica)
+		return fmt.Errorf("%w: recipient is %d, this replica is %d", ErrOtherReplica, m.GetTo(), l.cfg.Replica)
 	}
 	switch m.GetType() {
 	case raftpb.MsgHup, raftpb.MsgBeat, raftpb.MsgProp, raftpb.MsgUnreachable, raftpb.MsgSnapStatus, raftpb.MsgCheckQuorum,
 		raftpb.MsgStorageAppend, raftpb.MsgStorageAppendResp, raftpb.MsgStorageApply, raftpb.MsgStorageApplyResp, raftpb.MsgForgetLeader:
-		return fmt.Errorf("%w: a peer may not send %s", ErrBadMessage, m.GetType())
+		return fmt.Errorf("%w: message type %s is local only", ErrBadMessage, m.GetType())
 	}
 	if m.GetType() == raftpb.MsgSnap && m.Snapshot.GetMetadata().GetIndex() == 0 {
-		return fmt.Errorf("%w: a snapshot message without a snapshot", ErrBadMessage)
+		return fmt.Errorf("%w: snapshot message has no snapshot", ErrBadMessage)
 	}
 	l.host.clock.observe(m.GetFrom(), in.sent)
 	where.Hold()
@@ -240,7 +240,7 @@ func (l *Log) Step(b []byte, where *memory.Block) error {
 	return nil
 }
 
-// Unreachable tells the log that the last message to a peer was not delivered.
+// Unreachable reports that the last message to a peer was not delivered.
 func (l *Log) Unreachable(id ReplicaID) {
 	l.inbox.call(func() { l.host.rn.ReportUnreachable(uint64(id)) })
 }

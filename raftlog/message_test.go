@@ -69,7 +69,7 @@ func TestMessagesComeThrough(t *testing.T) {
 	}
 }
 
-// withZeros sets the fields that the framing always carries.
+// withZeros sets the fields that the encoding always includes.
 func withZeros(m *raftpb.Message) *raftpb.Message {
 	m = proto.Clone(m).(*raftpb.Message)
 	for _, field := range []**uint64{&m.To, &m.From, &m.Term, &m.LogTerm, &m.Index, &m.Commit, &m.Vote, &m.RejectHint} {
@@ -104,7 +104,7 @@ func TestEveryDamagedMessageIsRefused(t *testing.T) {
 	}
 }
 
-// FuzzMessage also repairs the checksum of the head, so that what lies behind it is reached.
+// FuzzMessage also fixes the header checksum, so that fuzzing reaches the code after that check.
 func FuzzMessage(f *testing.F) {
 	for _, m := range sampleMessages() {
 		f.Add(encodeMessage(m), true)
@@ -127,7 +127,7 @@ func FuzzMessage(f *testing.F) {
 			t.Fatalf("what was decoded cannot be encoded: %v", err)
 		}
 		if m.Snapshot.GetMetadata().GetIndex() == 0 {
-			m.Snapshot = nil // is not encoded
+			m.Snapshot = nil // not encoded
 		}
 		if again := second.message; !proto.Equal(m, again) {
 			t.Fatalf("decoded %v, and again %v", m, again)
@@ -135,7 +135,7 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// repairHead puts the right checksum behind a head that fits into b.
+// repairHead writes the correct checksum after the header, if the header fits in b.
 func repairHead(b []byte) []byte {
 	le := binary.LittleEndian
 	if len(b) < messageFixed+4 {
@@ -149,8 +149,8 @@ func repairHead(b []byte) []byte {
 	return b
 }
 
-// TestHostilePeer sends a replica messages that are well formed and make no sense. It may stop, which it says, but it must
-// not take the process with it, and the others go on.
+// TestHostilePeer sends a replica well-formed but nonsensical messages. The replica may stop with an error, but it must
+// not crash the process, and the other replicas must continue.
 func TestHostilePeer(t *testing.T) {
 	for seed := range uint64(20) {
 		runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
@@ -159,7 +159,7 @@ func TestHostilePeer(t *testing.T) {
 			w.write(t, l, 20, 100)
 			n := w.followers()[0]
 			for h := range 3 {
-				w.net.sever(n.host, h) // what it makes of all this is nobody's business
+				w.net.sever(n.host, h) // keep its responses from affecting the others
 			}
 			victim, m := n.running()
 			n.apart.Store(newSimLedger(func(string) {}))

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// counters count what a log does. They only grow.
+// counters are a log's cumulative counters.
 type counters struct {
 	rounds, entries, bytes atomic.Int64
 	syncs                  atomic.Int64
@@ -16,28 +16,28 @@ type counters struct {
 	direct, hugePages      metrics.Counter // bytes
 }
 
-// times are how long the steps of a write take, for Config.Metrics.
+// latencies are the histograms of the write stages, for Config.Metrics.
 type times struct{ sync, queued, stored metrics.Histogram }
 
 func newTimes(r *metrics.Registry) times {
 	return times{
-		sync: r.Histogram("duolog_log_sync_seconds", "Time of one fdatasync.", metrics.Latencies),
+		sync: r.Histogram("duolog_log_sync_seconds", "Duration of one fdatasync.", metrics.Latencies),
 		queued: r.Histogram("duolog_log_queue_seconds",
-			"Time that commands waited until a round of writing took them; the longest of those that share an entry.", metrics.Latencies),
+			"Time that commands were queued before a write round took them; the longest per entry.", metrics.Latencies),
 		stored: r.Histogram("duolog_log_store_seconds",
-			"Time from then until an entry was written, synced, committed and applied.", metrics.Latencies),
+			"Time from the start of a write round until an entry was written, synced, committed and applied.", metrics.Latencies),
 	}
 }
 
-// Metrics is a reading of a log's counters since it was opened.
+// Metrics holds a log's counters since it was opened.
 type Metrics struct {
 	Appends       int64 // append rounds that carried entries
 	Entries       int64
-	Bytes         int64 // of entries' payloads
+	Bytes         int64 // payload bytes
 	Syncs         int64
 	Checkpoints   int64
-	Snapshots     int64 // taken in from a leader
-	ProposalBytes int64 // queued or not yet applied, now
+	Snapshots     int64 // installed from a leader
+	ProposalBytes int64 // currently queued or not yet applied
 }
 
 func (m *counters) appended(entries []segment.Entry) {

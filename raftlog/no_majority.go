@@ -2,11 +2,11 @@ package raftlog
 
 import "time"
 
-// A leader that loses its majority steps down. What it has written then waits for the next leader, who decides whether it is stored: usually
-// that takes a second or two, but it may take until somebody repairs a machine. Callers are not to wait so long.
+// A leader that loses its quorum steps down. The next leader decides whether its uncommitted entries are stored. That
+// usually takes a second or two, but can take until a machine is repaired, and callers must not wait that long.
 
-// Leaderless is for how long this replica has known no leader: an election is under way, or most others are out of reach. 0 while there is
-// one.
+// Leaderless returns how long this replica has had no leader, because of an election or because a majority is
+// unreachable. It returns 0 while there is a leader.
 func (l *Log) Leaderless() time.Duration {
 	if since := l.view.Load().leaderless; !since.IsZero() {
 		return time.Since(since)
@@ -14,13 +14,13 @@ func (l *Log) Leaderless() time.Duration {
 	return 0
 }
 
-// NoMajority says that there has been no leader for longer than elections take (Options.NoMajorityAfter).
+// NoMajority reports whether there has been no leader for longer than elections take (Options.NoMajorityAfter).
 func (l *Log) NoMajority() bool {
 	return l.opt.NoMajorityAfter >= 0 && l.Leaderless() > l.opt.NoMajorityAfter
 }
 
-// checkMajority answers those who wait for what this replica wrote while it led, once the majority is taken for lost. What is stored of it
-// later is applied all the same; what is not is not proposed again.
+// checkMajority fails the tickets of entries that this replica appended as leader, once the quorum is considered lost.
+// Entries that commit later are still applied; the others are not proposed again.
 func (h *host) checkMajority() {
 	before := h.noMajority
 	if h.noMajority = h.l.NoMajority(); before || !h.noMajority {
@@ -35,7 +35,7 @@ func (h *host) checkMajority() {
 	}
 }
 
-// notLeading is why this replica does not take a command.
+// notLeaderError returns the error for a command proposed on a non-leader.
 func (h *host) notLeading() error {
 	return &NotLeaderError{Leader: ReplicaID(h.leader), NoMajority: h.noMajority}
 }

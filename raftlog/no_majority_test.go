@@ -8,11 +8,11 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestAMajorityThatIsLost: who waits for what a leader wrote is answered in seconds, and who comes then is told at once. What is stored in
-// the end is applied everywhere, whatever its proposer was told.
+// TestQuorumLoss checks that pending proposals fail within seconds and new ones fail immediately. Entries that commit
+// later are applied everywhere, whatever error their proposer got.
 func TestAMajorityThatIsLost(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
-		for _, size := range []int{10, 30 << 10} { // one in a bundle, one that is an entry of its own
+		for _, size := range []int{10, 30 << 10} { // one bundled command, and one with its own entry
 			old, l := w.awaitLeader(t)
 			w.write(t, l, 10, 10)
 			var heal []func()

@@ -6,21 +6,21 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// Opening tells, while Open runs, how far it is: a log that was not closed cleanly is checked from the newest checkpoint on,
-// and then applied. The zero value is ready for Config.Opening.
+// Opening reports the progress of Open. A log that was not closed cleanly is verified from the newest checkpoint on,
+// and then replayed. The zero value is ready for use as Config.Opening.
 type Opening struct {
 	checking segment.Checking
-	log      atomic.Pointer[Log] // set when everything is checked
-	from     atomic.Uint64       // the first entry that is applied
+	log      atomic.Pointer[Log] // set when verification is complete
+	from     atomic.Uint64       // applied index at the start of the replay
 }
 
-// Recovery is how far an opening is.
+// Recovery is the progress of a log's recovery.
 type Recovery struct {
-	Checked, Bytes   int64 // of the log
-	Applied, Entries int64 // once all is checked
+	Checked, Bytes   int64 // log bytes verified, and total
+	Applied, Entries int64 // entries replayed, and total; set once verification is complete
 }
 
-// Recovery may be called from any goroutine.
+// Recovery returns the current progress. It may be called from any goroutine.
 func (o *Opening) Recovery() (r Recovery) {
 	r.Checked, r.Bytes = o.checking.Bytes()
 	if l := o.log.Load(); l != nil {
@@ -32,7 +32,7 @@ func (o *Opening) Recovery() (r Recovery) {
 	return r
 }
 
-// checked notes that a log's files are open, and that its machine is as the checkpoint says.
+// markVerified records that a log's files are open and its state machine is restored from the checkpoint.
 func (o *Opening) checked(l *Log) {
 	if o != nil {
 		o.from.Store(l.applied.Load())

@@ -9,43 +9,45 @@ import (
 	"github.com/duolog/duolog/internal/diskspace"
 )
 
-// Flush says what an acknowledgement promises.
+// Flush is the durability guarantee of an acknowledgement.
 type Flush string
 
 const (
 	// FlushSync acknowledges after fdatasync on a majority.
 	FlushSync Flush = "sync"
-	// FlushAsync acknowledges after the write and syncs every Options.FlushInterval, which is the loss window when the
-	// machine, not only the process, goes down. Term and vote are synced in every mode.
+	// FlushAsync acknowledges after the write and syncs every Options.FlushInterval. That interval is the loss window
+	// for a machine crash; a process crash loses nothing. Term and vote are synced in every mode.
 	FlushAsync Flush = "async"
 )
 
-// Options bound a log. The zero value of a field means its default.
+// Options configures a log. The zero value of a field selects its default.
 type Options struct {
 	// Flush is the durability of an acknowledgement. Default sync.
 	Flush Flush
 	// FlushInterval is the time between syncs in FlushAsync. Default 200 ms.
 	FlushInterval time.Duration
-	// SegmentBytes is the size of a segment file. One for a command that is larger has room for that. Default 256 MiB.
+	// SegmentBytes is the size of a segment file. A segment grows to fit a larger command. Default 256 MiB.
 	SegmentBytes int64
 	// SpareSegments is how many recycled files are kept. Default 2.
 	SpareSegments int
-	// TailBytes is the cache of the newest entries, for followers and for who reads what was just written; a replica from which no
-	// follower reads has half of it. Twice as much is held while the log is written past the page cache. Default 8 MiB.
+	// TailBytes is the size of the cache of recent entries, which serves followers and tailing readers. A replica that
+	// serves no followers uses half of it. Twice as much is held while the log uses direct I/O. Default 8 MiB.
 	TailBytes int64
 
 	// CommandBytes is the largest command (head and body). Default 32 MiB.
 	CommandBytes int
-	// BundleBytes is the size up to which small commands share an entry; a larger command is an entry of its own.
-	// Default 64 KiB.
+	// BundleBytes is the size up to which small commands share an entry; a larger command gets its own entry. Default
+	// 64 KiB.
 	BundleBytes int
 	// BundleWeight bounds the sum of Command.Weight in one entry. Default 1<<20 - 1.
 	BundleWeight int
-	// RoundBytes is the most that one append round takes from the proposals. Default 8 MiB.
+	// RoundBytes limits the proposals taken by one append round. Default 8 MiB.
 	RoundBytes int
-	// OverlapBytes of waiting proposals begin a round while the last one's sync is under way. Default 512 KiB.
+	// OverlapBytes is the amount of queued proposals that starts a round while the previous sync is still running.
+	// Default 512 KiB.
 	OverlapBytes int
-	// ProposalBytes bounds the commands that are queued or not yet applied. The last one that is taken may exceed it. Default 128 MiB.
+	// ProposalBytes limits the commands that are queued or not yet applied. The last accepted command may exceed it.
+	// Default 128 MiB.
 	ProposalBytes int64
 	// ApplyBytes bounds the committed entries handed to the apply goroutine and not yet applied. Default 32 MiB.
 	ApplyBytes int64
@@ -55,28 +57,29 @@ type Options struct {
 	// HashInterval is the number of entries between two comparisons of the state hash. Default 4096; negative: never.
 	HashInterval int
 
-	// Tick is the unit of the next two. Default 50 ms.
+	// Tick is the unit of ElectionTicks and HeartbeatTicks. Default 50 ms.
 	Tick time.Duration
-	// ElectionTicks without a leader start an election (randomised up to twice that). Default 11.
+	// ElectionTicks is the election timeout, randomized up to twice this value. Default 11.
 	ElectionTicks int
-	// HeartbeatTicks lie between two heartbeats of a leader. Default 2.
+	// HeartbeatTicks is the leader's heartbeat interval. Default 2.
 	HeartbeatTicks int
-	// SlowAppend is how long one append may take before a leader with followers hands over. Default 3 s.
+	// SlowAppend is how long one append may take before a leader with followers transfers leadership. Default 3 s.
 	SlowAppend time.Duration
-	// NoMajorityAfter is how long a replica may know no leader until it takes a majority for lost: then those are answered who wait for what
-	// it wrote while it led (ErrMajorityLost), and who proposes is told so (ErrNoMajority). Default 3 s; negative: never.
+	// NoMajorityAfter is how long a replica may be without a leader before it considers the quorum lost. Commands that
+	// it appended as leader then fail with ErrMajorityLost, and new proposals with ErrNoMajority. Default 3 s; negative
+	// means never.
 	NoMajorityAfter time.Duration
-	// MaxClockStep is how far ahead of the majority's clocks a leader's clock may be believed. Default 5 s.
+	// MaxClockStep is how far a leader's clock may be ahead of the majority's and still be trusted. Default 5 s.
 	MaxClockStep time.Duration
-	// InflightMessages are the append messages on the way to one follower. Default 2.
+	// InflightMessages limits the append messages in flight to one follower. Default 2.
 	InflightMessages int
-	// MessageBytes bounds the entries in one append message (one larger entry travels alone). Default 2 MiB.
+	// MessageBytes limits the entries in one append message; a larger entry is sent alone. Default 2 MiB.
 	MessageBytes int
-	// SnapshotBytesPerSecond throttles the pulling of a snapshot's files. Default 64 MiB/s; negative: no limit.
+	// SnapshotBytesPerSecond throttles snapshot downloads. Default 64 MiB/s; negative means no limit.
 	SnapshotBytesPerSecond int64
-	// NoReadAhead tells the system to read only the requested bytes of segments.
+	// NoReadAhead disables the kernel's read-ahead on segments.
 	NoReadAhead bool
-	// NoDirect writes everything through the page cache. Else a log that grows fast is written past it, while no reader lags.
+	// NoDirect disables direct I/O. By default, a fast-growing log bypasses the page cache while no reader lags.
 	NoDirect bool
 
 	// Integrity records corrupt files; the logs of a node share it. Default: one for this log alone.
@@ -89,10 +92,10 @@ type Options struct {
 
 	// Now is the wall clock. Default time.Now.
 	Now func() time.Time
-	// BootID tells two boots of the machine apart. Empty: the system's own, where the log lies on a real disk and the
-	// system has one (Linux), and otherwise every restart counts as one after a machine crash.
+	// BootID identifies the current boot of the machine. If empty, the system's boot id is used when the log is on a
+	// real disk and the system has one (Linux); otherwise every restart is treated as a machine crash.
 	BootID string
-	// Foreground does the segments' background work on the writer's goroutine, so that simulations repeat exactly.
+	// Foreground runs the segments' background work on the writer's goroutine, so that simulations are deterministic.
 	Foreground bool
 }
 
@@ -130,7 +133,7 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// Validate says what is wrong with options that have their defaults.
+// Validate checks options to which the defaults have been applied.
 func (o Options) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -139,11 +142,11 @@ func (o Options) Validate() error {
 		}
 	}
 	check(o.Flush == FlushSync || o.Flush == FlushAsync, "flush is %q, must be sync or async", o.Flush)
-	check(o.SegmentBytes >= 64<<10, "segment bytes are %d, must be at least %d", o.SegmentBytes, 64<<10)
-	check(o.CommandBytes > 0, "command bytes are %d, must be positive", o.CommandBytes)
-	check(o.BundleBytes > 0 && o.BundleBytes <= o.CommandBytes, "bundle bytes are %d, must lie in 1..%d", o.BundleBytes, o.CommandBytes)
-	check(o.BundleWeight > 0 && o.BundleWeight < 1<<20, "bundle weight is %d, must lie in 1..%d", o.BundleWeight, 1<<20-1)
-	check(o.ProposalBytes > 0, "proposal bytes are %d, must be positive", o.ProposalBytes)
+	check(o.SegmentBytes >= 64<<10, "segment size is %d, must be at least %d", o.SegmentBytes, 64<<10)
+	check(o.CommandBytes > 0, "command size limit is %d, must be positive", o.CommandBytes)
+	check(o.BundleBytes > 0 && o.BundleBytes <= o.CommandBytes, "bundle size is %d, must be in 1..%d", o.BundleBytes, o.CommandBytes)
+	check(o.BundleWeight > 0 && o.BundleWeight < 1<<20, "bundle weight is %d, must be in 1..%d", o.BundleWeight, 1<<20-1)
+	check(o.ProposalBytes > 0, "proposal memory limit is %d, must be positive", o.ProposalBytes)
 	check(o.ElectionTicks > o.HeartbeatTicks && o.HeartbeatTicks > 0, "election ticks %d must exceed heartbeat ticks %d",
 		o.ElectionTicks, o.HeartbeatTicks)
 	return errors.Join(errs...)

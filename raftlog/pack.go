@@ -10,12 +10,12 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// ErrPinned says that packs can't change now, because they are being copied to another replica.
+// ErrPinned means that packs cannot be changed while they are being copied to another replica.
 var ErrPinned = packs.ErrPinned
 
-// openPacks opens a generation's packs. Those of segments that the log still has were made by a replica that was stopped
-// before it dropped them: they are of no use, because more may be needed of the segment by now. Merged ones stay until the segments are packed
-// again; until then nobody looks for these segments there.
+// openPacks opens a generation's packs. A pack whose segment still exists was left by a replica that stopped before
+// deleting the segment. It is dropped, because more of the segment may be live by now. Merged packs stay until their
+// segments are packed again; until then, reads of those segments do not use them.
 func (l *Log) openPacks(generation int, seg *segment.Log, merged *sealed.Dir) (*packs.Set, error) {
 	set, err := packs.Open(l.opt.Space.Workspace(l.cfg.FS), path.Join(l.generationDir(generation), "packs"), [16]byte(l.cfg.UID), merged)
 	if errors.Is(err, packs.ErrDamaged) || errors.Is(err, sealed.ErrDamaged) {
@@ -35,16 +35,18 @@ func (l *Log) openPacks(generation int, seg *segment.Log, merged *sealed.Dir) (*
 	return set, nil
 }
 
-// PackOverhead is how many bytes a command takes in a pack in addition to its own.
+// PackOverhead is the per-command overhead in a pack, in bytes.
 const PackOverhead = packs.Overhead
 
-// Settled is the last entry that the older of the two checkpoints has: segments up to there can be compacted and packed.
+// CompactionLimit returns the last entry of the older of the two checkpoints. Segments up to it can be compacted and
+// packed.
 func (l *Log) Settled() Index { return Index(l.seg().Limit()) }
 
-// Pack puts those commands of a segment into a pack that are still needed, so that Compact may drop the segment, or makes a
-// segment's pack smaller. Reads find in the pack what it has, at the places where it lay.
+// Pack copies the live commands of a segment into a pack, so that Compact can delete the segment, or shrinks the
+// segment's existing pack. Reads find packed commands at their original locations.
 //
-// What it was chosen by must be applied: the log is synced before the pack counts. Done is asked once more before that.
+// The entries on which choose bases its decisions must be applied; the log is synced before the pack takes effect. done
+// is called just before that, and can abort the pack.
 func (l *Log) Pack(sequence uint64, choose Chooser, done func() error) error {
 	f := l.files.Load()
 	var info *SegmentInfo
@@ -54,7 +56,7 @@ func (l *Log) Pack(sequence uint64, choose Chooser, done func() error) error {
 		}
 	}
 	if info == nil || info.Last > l.Settled() {
-		return fmt.Errorf("segment %d can't be packed: checkpoints reach entry %d", sequence, l.Settled())
+		return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", sequence, l.Settled())
 	}
 	fill := func(add func(*packs.Command) error) error { return l.fillPack(info, choose, add) }
 	return f.packs.Write(packInfo(info), fill, func() error { return errors.Join(done(), f.seg.Sync()) })
@@ -64,8 +66,8 @@ func packInfo(s *SegmentInfo) packs.Info {
 	return packs.Info{Sequence: s.Sequence, First: uint64(s.First), Last: uint64(s.Last), FirstTime: s.FirstTime, LastTime: s.LastTime}
 }
 
-// Chooser is shown every entry. It calls keep with the number of each command that has to stay, in order, a note that comes back with it, and an
-// order: packs of several segments are sorted by that.
+// Chooser is called for every entry. It calls keep, in order, with the position of each command to retain, a note that
+// is returned with the command on reads, and a sort key by which merged packs are ordered.
 type Chooser func(e *Entry, keep func(command int, note uint32, order uint64))
 
 func (l *Log) fillPack(s *SegmentInfo, choose Chooser, add func(*packs.Command) error) error {
@@ -82,14 +84,14 @@ func (l *Log) fillPack(s *SegmentInfo, choose Chooser, add func(*packs.Command) 
 	})
 }
 
-// MergePacks is Pack for several segments that lie side by side: what is needed of them goes into one file, in place of the packs that they may
-// have. Choose is asked for each, in turn. Programs from before there were merged packs don't take in a snapshot that has them.
+// MergePacks is like Pack for several adjacent segments: their live commands go into one file that replaces their
+// packs. choose is called for each segment in order. Builds without merged packs reject a snapshot that contains them.
 func (l *Log) MergePacks(segments []SegmentInfo, choose func(s SegmentInfo) Chooser, done func() error) error {
 	f := l.files.Load()
 	var infos []packs.Info
 	for i := range segments {
 		if segments[i].Last > l.Settled() {
-			return fmt.Errorf("segment %d can't be packed: checkpoints reach entry %d", segments[i].Sequence, l.Settled())
+			return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", segments[i].Sequence, l.Settled())
 		}
 		infos = append(infos, packInfo(&segments[i]))
 	}
@@ -103,23 +105,23 @@ func (l *Log) MergePacks(segments []SegmentInfo, choose func(s SegmentInfo) Choo
 	}, func() error { return errors.Join(done(), f.seg.Sync()) })
 }
 
-// DropPacks removes the packs of segments of which nothing is needed any more.
+// DropPacks removes the packs of segments that have no live data.
 func (l *Log) DropPacks(sequences ...uint64) error {
 	f := l.files.Load()
-	if err := f.seg.Sync(); err != nil { // what says so must not be lost
+	if err := f.seg.Sync(); err != nil { // the entries that made the packs obsolete must be durable
 		return err
 	}
 	return f.packs.Drop(sequences...)
 }
 
-// Compact drops whole segments that lie entirely below keep and below the older of the two checkpoints. Dropped files
-// are recycled. What the machine removed of its own files while they were copied goes, too.
+// Compact drops the segments that lie entirely below keep and below the older of the two checkpoints. Dropped files are
+// recycled. It also deletes sealed files that the state machine removed while they were being copied.
 func (l *Log) Compact(keep Index) error {
 	f := l.files.Load()
 	return errors.Join(f.seg.Compact(uint64(keep)), f.machine.Sweep(), f.merged.Sweep())
 }
 
-// offerPacks pins what is left of the segments before those that an offer has pinned.
+// offerPacks pins the packs that precede the segments pinned by an offer.
 func (l *Log) offerPacks(o *offer) (files []snapshotFile) {
 	set, first := l.packs(), l.seg().Segments()[0].Sequence
 	all, release := set.Pin()

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// Ticket is the claim on a proposed command's result.
+// Ticket is a future for the result of a proposed command.
 type Ticket struct {
 	command Command
 	bodyCRC uint32
@@ -20,20 +20,20 @@ type Ticket struct {
 	err     error
 
 	then   func(stored bool) // see Then
-	second atomic.Bool       // Then or resolve has run: whichever comes second calls then
+	second atomic.Bool       // Then or resolve has run; the second of them calls then
 
-	inbox  *inbox // where a lazy command may still lie
-	number uint64 // there; 0: it is not lazy
+	inbox  *inbox // may still hold a lazy command
+	number uint64 // position in the inbox; 0 if the command is not lazy
 
 	began          time.Time
 	queued, stored time.Duration // see Times
 }
 
-// Times tell where the time of a command went: in the queue until a round of writing took it, and from then until it was
-// applied. They are known when Done is closed without an error.
+// Times returns how long the command was queued until a write round took it, and how long it then took to be applied.
+// Both are valid once Done is closed without an error.
 func (t *Ticket) Times() (queued, stored time.Duration) { return t.queued, t.stored }
 
-// Done is closed when the outcome is known. Who asks for it waits for a lazy command.
+// Done returns a channel that is closed when the outcome is known. Calling Done flushes a lazy command.
 func (t *Ticket) Done() <-chan struct{} {
 	if t.number > 0 {
 		t.inbox.press(t.number)
@@ -41,8 +41,8 @@ func (t *Ticket) Done() <-chan struct{} {
 	return t.done
 }
 
-// Then calls f when the outcome is known, and says whether Wait will return no error. Only one may ask for it. f must not wait: it runs on the
-// caller's goroutine, or on one of the log's.
+// Then calls f when the outcome is known; stored is true if Wait will return no error. It may be called only once. f
+// must not block: it runs on the caller's goroutine or on one of the log's.
 func (t *Ticket) Then(f func(stored bool)) {
 	if t.then = f; t.second.Swap(true) {
 		f(t.err == nil)
@@ -50,8 +50,8 @@ func (t *Ticket) Then(f func(stored bool)) {
 	t.Done()
 }
 
-// Refused is why the log has not taken the command up, right after Propose; nil if it has: then the command stands before all that are proposed
-// from then on.
+// Rejected, called right after Propose, returns the error if the log rejected the command. If it returns nil, the
+// command precedes all commands proposed later.
 func (t *Ticket) Refused() error {
 	select {
 	case <-t.done:
@@ -61,8 +61,8 @@ func (t *Ticket) Refused() error {
 	}
 }
 
-// Wait returns the result of Apply. If ctx ends first, the error wraps ErrUnknownOutcome and ctx's cause: the command
-// may still be stored. Any other error but ErrUnknownOutcome says that it was not.
+// Wait returns the result of Apply. If ctx is done first, the error wraps ErrUnknownOutcome and ctx's cause, and the
+// command may still be stored. Any error other than ErrUnknownOutcome means that it was not stored.
 func (t *Ticket) Wait(ctx context.Context) (any, error) {
 	select {
 	case <-t.done:
@@ -86,20 +86,21 @@ func (t *Ticket) resolve(result any, err error) {
 	}
 }
 
-// cost is what a ticket takes of Options.ProposalBytes until it is done.
+// cost returns the ticket's share of Options.ProposalBytes until it is resolved.
 func (t *Ticket) cost() int64 { return int64(t.command.Size()) + ticketOverhead }
 
 const ticketOverhead = 256
 
-// failedTicket is a ticket that never reached the log.
+// failedTicket returns a ticket for a command that never reached the log.
 func failedTicket(err error) *Ticket {
 	t := &Ticket{done: make(chan struct{})}
 	t.resolve(nil, err)
 	return t
 }
 
-// Propose hands a command to the log. It never blocks; commands of one caller are stored in the order of its calls, but see Command.Lane.
-// Errors come out of the ticket: ErrTooLarge, ErrFull (see WaitRoom), ErrNotLeader, ErrClosed, ErrFailed.
+// Propose submits a command to the log. It never blocks. One caller's commands are stored in call order, but see
+// Command.Lane. The ticket returns the errors: ErrTooLarge, ErrFull (see WaitCapacity), ErrNotLeader, ErrClosed,
+// ErrFailed.
 func (l *Log) Propose(c Command) *Ticket {
 	if c.Kind == 0 || c.Kind >= firstOwnKind {
 		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, firstOwnKind-1, ErrUndecodable))
@@ -120,7 +121,7 @@ func (l *Log) Propose(c Command) *Ticket {
 	return t
 }
 
-// bodyCRC is the checksum of a command's body, of which the known part is not read again.
+// bodyCRC returns the checksum of a command's body, without rereading the part whose checksum is known.
 func bodyCRC(c *Command) uint32 {
 	if from := c.Checked.From; from > 0 && from <= len(c.Body) {
 		return crc32c.Combine(crc32c.Sum(c.Body[:from]), c.Checked.CRC, len(c.Body)-from)
@@ -128,20 +129,20 @@ func bodyCRC(c *Command) uint32 {
 	return crc32c.Sum(c.Body)
 }
 
-// isLarge says that a command is an entry of its own. Half a bundle is where copying it would cost more than the
-// header that it saves.
+// isLarge reports whether a command gets its own entry. Above half a bundle, copying it would cost more than the header
+// that bundling saves.
 func (l *Log) isLarge(c *Command) bool { return len(c.Body) > l.opt.BundleBytes/2 }
 
-// WaitRoom returns when the proposals in memory are below the budget: a front that waits here before it reads on from
-// its socket slows its producers instead of refusing them.
+// WaitCapacity blocks until the proposals in memory are below the budget. A front that calls it before reading more
+// from its socket applies back-pressure to producers instead of rejecting them.
 func (l *Log) WaitRoom(ctx context.Context) error {
 	return l.inbox.waitRoom(ctx, l.opt.ProposalBytes)
 }
 
-// bundles cuts proposals into entries, at most about RoundBytes of them, and returns what is left.
+// bundles groups about RoundBytes of proposals into entries and returns the remaining proposals.
 func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket) {
 	round := 0
-	first, bytes, weight := 0, 0, 0 // of the small ones that share the next entry, up to the one that is looked at
+	first, bytes, weight := 0, 0, 0 // the small commands collected so far for the next entry
 	flush := func(i int) {
 		if i > first {
 			sortLanes(queue[first:i])
@@ -173,7 +174,7 @@ func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket
 	return out, nil
 }
 
-// sortLanes sorts the commands of one entry by their lanes. None passes a command without a lane, or one of its own.
+// sortLanes sorts the commands of one entry by lane. No command overtakes one of the same lane or one without a lane.
 func sortLanes(tickets []*Ticket) {
 	first := 0
 	for i := 0; i <= len(tickets); i++ {

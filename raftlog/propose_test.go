@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Then is told once, whether it is asked for before or after the outcome, and counts as waiting for a lazy command.
+// The Then callback runs once, whether it is registered before or after the outcome. Registering it flushes a lazy
+// command.
 func TestThen(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, err := Open(loneConfig(vfs.NewMemory(), newListMachine()))

@@ -11,48 +11,51 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// Index is an entry's place in the order of a log. The first entry of a log has index 2: index 1 is its creation.
+// Index is an entry's position in a log. The first entry has index 2; index 1 marks the log's creation.
 type Index uint64
 
-// Term counts leaderships.
+// Term is a Raft term.
 type Term uint64
 
-// ReplicaID names one replica of one log. It is issued once and never reused, also not by the same node: a replica that
-// lost log comes back under a new id.
+// ReplicaID identifies one replica of one log. It is never reused, even by the same node: a replica that lost entries
+// rejoins under a new id.
 type ReplicaID uint64
 
-// UID is the identity of a log's incarnation. It seeds the checksums of its frames.
+// UID identifies one incarnation of a log. It seeds the checksums of the log's frames.
 type UID [16]byte
 
 func (u UID) String() string { return hex.EncodeToString(u[:]) }
 
-// Place is where bytes lie in a log's segment files. It is valid on one replica only, as long as the segment stands.
+// Location is a byte range in a log's segment files. It is valid only on one replica, and only while the segment
+// exists.
 type Place = segment.Place
 
-// Command is what a proposer puts into the log: Head followed by Body. Large bodies are written from Body without a
-// copy, and kept for a while. Both belong to the log for good, unless Memory is set: then the log holds that as long as it
-// needs them.
+// Command is the unit that a proposer appends to the log: Head followed by Body. A large Body is written without a copy
+// and cached for a while. The log takes permanent ownership of both, unless Memory is set; then it holds a reference
+// for as long as it needs them.
 type Command struct {
-	Kind    uint8 // 1..127, the machine's business
+	Kind    uint8 // 1..127, defined by the state machine
 	Version uint8
-	Weight  uint32 // what it adds to Options.BundleWeight; the engine counts records, so that ordinals fit a position
+	Weight  uint32 // counts towards Options.BundleWeight; the engine counts records, so that ordinals fit in a position
 	Head    []byte
 	Body    []byte
-	Memory  *memory.Block // where Head and Body lie, if it is used again
+	Memory  *memory.Block // backs Head and Body, if their memory is reused
 	Checked Checked       // a part of Body whose checksum is known
-	// Urgent puts the command before all that wait and are not urgent, and beside Options.ProposalBytes: for the few small ones that people
-	// wait for while clients have queued seconds of data.
+	// Urgent puts the command ahead of all queued non-urgent commands and exempts it from Options.ProposalBytes. It is
+	// for the few small commands that users wait for while clients have queued seconds of data.
 	Urgent bool
-	// Lazy lets the command wait for others: it goes with the next one that is not, and at the latest when somebody waits for its ticket, or after
-	// a tick. It is taken beside Options.ProposalBytes: for the records of coordinators, which can't take back what they have decided and wait
-	// for room before that.
+	// Lazy defers the command until the next non-lazy command, until a caller waits for its ticket, or at most for one
+	// tick. It is exempt from Options.ProposalBytes. It is for coordinator records: a coordinator cannot undo a
+	// decision, so it waits for capacity before deciding.
 	Lazy bool
-	// Lane, unless it is 0, says that the command's order matters only among those of the same lane and those without one. Within an entry each
-	// lane's commands are put side by side, so that their reader reads little of the others.
+	// Lane, if not 0, means that the command's order matters only relative to commands of the same lane and commands
+	// without a lane. Within an entry, each lane's commands are stored contiguously, so that reading one lane reads
+	// little of the others.
 	Lane uint64
 }
 
-// Checked spares the log a look at most of a large body: CRC is the CRC-32C of all of it from byte From on. From 0 means that none is known.
+// Checked saves the log from checksumming most of a large body: CRC is the CRC-32C of Body[From:]. From is 0 if no
+// checksum is known.
 type Checked struct {
 	From int
 	CRC  uint32
@@ -70,14 +73,14 @@ type Applied struct {
 	Version uint8
 	Head    []byte
 	Body    []byte
-	Place   Place // of Head's first byte; Body follows Head; its length is that of both
-	// Packed says that the command comes from a pack, without the entry's others that nobody needs; Note is what Pack was
-	// given for it.
+	Place   Place // covers Head and Body, which are contiguous
+	// Packed means that the command was read from a pack, which omits the entry's obsolete commands. Note is the value
+	// given to Pack for it.
 	Packed bool
 	Note   uint32
 }
 
-// BodyPlace is where the body alone lies.
+// BodyLocation returns the location of Body alone.
 func (a *Applied) BodyPlace() Place {
 	head := uint32(len(a.Head))
 	return Place{Segment: a.Place.Segment, Offset: a.Place.Offset + head, Length: a.Place.Length - head}
@@ -87,40 +90,41 @@ func (a *Applied) BodyPlace() Place {
 type Entry struct {
 	Index    Index
 	Term     Term
-	Time     int64 // log time, milliseconds since 1970; never falls along the log
+	Time     int64 // log time in Unix milliseconds; never decreases along the log
 	Commands []Applied
 }
 
-// Machine is the state that a log determines. Apply, Freeze, Restore, Hash and SegmentClosed are called one at a time.
+// Machine is the replicated state machine of a log. Apply, Freeze, Restore, Hash and SegmentClosed are never called
+// concurrently.
 //
-// Apply is deterministic: it reads the commands and the machine's own state and nothing else, no clock, no random
-// numbers, no map order. A command that it cannot decode gets ErrUndecodable as its result.
+// Apply must be deterministic: it reads only the commands and the machine's own state, and does not depend on clocks,
+// random numbers or map order. The result of a command that it cannot decode is ErrUndecodable.
 type Machine interface {
-	// Apply applies one entry and puts one result per command into results. A result that is an error is what the
-	// command's Ticket returns as error.
+	// Apply applies one entry and stores one result per command in results. A result that is an error becomes the error
+	// of the command's Ticket.
 	Apply(e *Entry, results []any)
-	// Freeze returns, in constant time, the state after the last Apply, to be written while Apply goes on. The log asks for
-	// the next one only after the last was released.
+	// Freeze returns, in constant time, the state after the last Apply, to be written while Apply continues. The log
+	// calls it again only after the previous result was released.
 	Freeze() Frozen
-	// Restore replaces the state by a checkpoint's: before any Apply, and when a snapshot of the leader's is taken in. The
-	// checkpoint of a new log has no records.
+	// Restore replaces the state with a checkpoint. It is called before the first Apply and when a leader's snapshot is
+	// installed. The checkpoint of a new log has no records.
 	Restore(c Checkpoint) error
 	// Hash returns a number that is equal on all replicas that applied the same entries. It must be cheap.
 	Hash() uint64
-	// SegmentClosed says that s will not grow any more and that every entry in it is applied.
+	// SegmentClosed reports that s is closed and that all of its entries are applied.
 	SegmentClosed(s SegmentInfo)
 }
 
-// Frozen is a state to be written. Its methods run on a goroutine of their own.
+// Frozen is an immutable state to be checkpointed. Its methods run on a separate goroutine.
 type Frozen interface {
-	// Records emits what changed since the last published Freeze: each key at most once, a nil value where it was
-	// deleted. Emit's arguments may be reused after it returns.
+	// Records emits the changes since the last published Freeze: each key at most once, with a nil value if it was
+	// deleted. The arguments of emit may be reused after it returns.
 	Records(emit func(key, value []byte) error) error
-	// Release ends the use. If published is false, the next Freeze has to emit these changes again.
+	// Release releases the state. If published is false, the next Freeze must emit these changes again.
 	Release(published bool)
 }
 
-// Checkpoint is a written state.
+// Checkpoint is a persisted state.
 type Checkpoint interface {
 	// Index is the last entry that the state contains.
 	Index() Index
@@ -131,47 +135,47 @@ type Checkpoint interface {
 // SegmentInfo describes one segment file.
 type SegmentInfo struct {
 	Sequence    uint64
-	First, Last Index // Last < First: no entry yet
-	Bytes       int64 // used, header included
+	First, Last Index // Last < First if the segment is empty
+	Bytes       int64 // bytes used, including the header
 	Closed      bool
 	FirstTime   int64 // log time of the first and the last entry, ms
 	LastTime    int64
-	// Packed says that the segment went, and that a pack has what is left of it; Bytes are the pack's, Kept those of the commands alone. Merged is the
-	// number of a pack that several segments share.
+	// Packed means that the segment was deleted and a pack holds its live commands. Bytes is then the size of the pack,
+	// and Kept the size of the commands alone. Merged is the number of the pack if several segments share it.
 	Packed bool
 	Kept   int64
 	Merged uint64
 }
 
-// Transport carries messages to the other replicas of the log. Methods must not block: a message that cannot be queued
-// is dropped, the log sends it again.
+// Transport carries messages to the other replicas of the log. Its methods must not block: a message that cannot be
+// queued is dropped, and the log resends it.
 type Transport interface {
 	Send(to ReplicaID, m Message)
 }
 
-// Fetcher is a Transport that can also read files of a peer, for snapshots. FetchFile reads up to len(buf) bytes of a
-// pinned file at off; fewer bytes with a nil error mean the file ends there.
+// Fetcher is a Transport that can also read a peer's files, for snapshots. FetchFile reads up to len(buf) bytes of a
+// pinned file at off; a short read with a nil error means end of file.
 type Fetcher interface {
 	FetchFile(from ReplicaID, file string, off int64, buf []byte) (int, error)
 }
 
-// Config says which log to open.
+// Config specifies the log to open.
 type Config struct {
 	FS  vfs.FS
 	Dir string
-	// UID is the log's identity; a directory of another log is refused.
+	// UID identifies the log. A directory of another log is rejected.
 	UID UID
-	// Replica is this replica's id. A directory of another replica is refused.
+	// Replica is this replica's id. A directory of another replica is rejected.
 	Replica ReplicaID
-	// Bootstrap names the first voters when Dir is empty: all of them are given the same list. A replica that joins
-	// later is given none and waits for a leader's snapshot.
+	// Bootstrap lists the initial voters and is used if Dir is empty. All of them must get the same list. A replica
+	// that joins later gets none and waits for a snapshot from the leader.
 	Bootstrap []ReplicaID
 	Machine   Machine
-	Transport Transport // nil for a lone voter
+	Transport Transport // nil for a single voter
 	Options   Options
 	Logger    *slog.Logger
-	Opening   *Opening          // tells how far Open is; may be nil
-	Metrics   *metrics.Registry // gets histograms of the log's steps; may be nil. Logs of one node need a label each
+	Opening   *Opening          // reports the progress of Open; may be nil
+	Metrics   *metrics.Registry // receives the log's histograms; may be nil. Each log of a node needs its own label
 }
 
 var _ io.Closer = (*Log)(nil)

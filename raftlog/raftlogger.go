@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// raftLogger passes the library's lines on. Its informational ones are debugging to an operator.
+// raftLogger adapts the raft library's logging to slog. Its info messages are logged at debug level.
 type raftLogger struct{ l *slog.Logger }
 
 func (r raftLogger) Debug(v ...any)            { r.l.Debug(fmt.Sprint(v...)) }
@@ -23,14 +23,14 @@ func (r raftLogger) Warningf(f string, v ...any) {
 	switch {
 	case strings.Contains(f, "stepped down to follower"):
 		r.l.Info("leader stepped down: no response from a majority of replicas")
-	case strings.Contains(f, "is unpromotable"): // a learner was told to campaign, because the leader's process ended
+	case strings.Contains(f, "is unpromotable"): // a learner was told to campaign because the leader's process exited
 		r.Debugf(f, v...)
 	default:
 		r.l.Warn(fmt.Sprintf(f, v...))
 	}
 }
 
-// Fatal and Panic end this replica: the host turns the panic into its failure.
+// Fatal and Panic stop this replica: the host turns the panic into a failure.
 func (r raftLogger) Fatal(v ...any)            { panic(fmt.Sprint(v...)) }
 func (r raftLogger) Fatalf(f string, v ...any) { panic(fmt.Sprintf(f, v...)) }
 func (r raftLogger) Panic(v ...any)            { panic(fmt.Sprint(v...)) }

@@ -8,14 +8,14 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// What went from the log may be in a pack: reads look there when the log does not have it.
+// Data deleted from the segments may survive in a pack, so reads fall back to the packs.
 
-// Segments describes the segments, oldest first: those that went and left a pack, then the files of the log.
+// Segments describes the segments, oldest first: packed segments, then segment files.
 func (l *Log) Segments() []SegmentInfo {
 	f := l.files.Load()
 	segs := f.seg.Segments()
 	var out []SegmentInfo
-	for _, p := range f.packs.Packs() { // looked at last: what the log dropped meanwhile has its pack by then
+	for _, p := range f.packs.Packs() { // read last: a segment dropped in the meantime has its pack by then
 		if p.Sequence < segs[0].Sequence {
 			out = append(out, packedInfo(p))
 		}
@@ -33,7 +33,7 @@ func packedInfo(p packs.Info) SegmentInfo {
 	}
 }
 
-// orCompacted gives what is in no pack the log's error.
+// orCompacted returns the segment's error if the data is in no pack either.
 func orCompacted(inPack, inLog error) error {
 	if errors.Is(inPack, packs.ErrMissing) {
 		return inLog
@@ -41,8 +41,9 @@ func orCompacted(inPack, inLog error) error {
 	return inPack
 }
 
-// ReadAt fills buf from the bytes at p, off bytes into them. It does not verify: the caller knows the checksums of what
-// it stored. A segment that was reclaimed gives an error, unless a pack has some of these bytes: then the others are zeros.
+// ReadAt fills buf from location p, starting off bytes into it. It does not verify checksums; the caller knows those of
+// the data it stored. Reading a deleted segment fails, unless a pack has some of the bytes, in which case the rest are
+// zeros.
 func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 	f := l.files.Load()
 	err := f.seg.ReadAt(p, off, buf)
@@ -50,13 +51,13 @@ func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 		inPack := f.packs.ReadAt(p.Segment, int64(p.Offset)+int64(off), buf)
 		return orCompacted(l.reportPack(f.packs, p.Segment, inPack), err)
 	}
-	if err != nil { // also a missing file, or an unreadable sector
+	if err != nil { // includes a missing file or an unreadable sector
 		return l.ReportCorruption(l.SegmentFile(p.Segment), err)
 	}
 	return nil
 }
 
-// Locate says where entry i's commands lie, the first one's header at the place's first byte.
+// Locate returns the location of entry i's commands, starting at the first command's header.
 func (l *Log) Locate(i Index) (Place, error) {
 	p, err := l.seg().Locate(uint64(i))
 	if err != nil || p.Length < timeBytes {
@@ -65,7 +66,8 @@ func (l *Log) Locate(i Index) (Place, error) {
 	return Place{Segment: p.Segment, Offset: p.Offset + timeBytes, Length: p.Length - timeBytes}, nil
 }
 
-// ReadEntry reads entry i, which must be applied, from the disk and verifies it. ErrCompacted says that it went.
+// ReadEntry reads entry i, which must be applied, from disk and verifies it. It returns ErrCompacted if the entry was
+// deleted.
 func (l *Log) ReadEntry(i Index) (Entry, error) {
 	f := l.files.Load()
 	e, err := f.seg.ReadEntry(uint64(i))
@@ -95,9 +97,9 @@ func (l *Log) readPacked(from *packs.Set, i Index, gone error) (Entry, error) {
 	return found, orCompacted(err, gone)
 }
 
-// ScanTo calls fn for every entry from one to another, both included, that carries machine commands. What was just written is
-// still in memory; the rest is read from the disk and verified. Of a segment that went these are the commands that its pack
-// has. The entry, its commands and their bytes are valid until fn returns.
+// ScanTo calls fn for every entry in the inclusive range [from, to] that carries state machine commands. Recent entries
+// come from memory; the rest are read from disk and verified. For a deleted segment, only the commands in its pack are
+// returned. The entry, its commands and their bytes are valid only until fn returns.
 func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 	next, err := l.scanRecent(from, to, fn)
 	if err != nil {
@@ -118,22 +120,22 @@ func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 			return err
 		})
 		if p, ok := f.packs.Holding(uint64(next)); ok && errors.Is(err, segment.ErrCompacted) && p.Last < f.seg.First() {
-			continue // it went meanwhile
+			continue // deleted concurrently
 		}
 		return l.reportSegment(err)
 	}
 	return nil
 }
 
-// recentBytes is how much of the newest entries is looked at together.
+// recentBytes is the amount of cached entries fetched at a time.
 const recentBytes = 4 << 20
 
-// scanRecent is ScanTo as far as entries are in memory, and returns the first one that is not.
+// scanRecent is ScanTo for the entries in memory. It returns the first index that is not in memory.
 func (l *Log) scanRecent(from, to Index, fn func(e *Entry) error) (next Index, err error) {
 	seg := l.seg()
 	var e Entry
 	var held []segment.Entry
-	defer func() { releaseAll(held) }() // fn may end this early
+	defer func() { releaseAll(held) }() // fn may stop the scan early
 	for next = from; next <= to; {
 		held = seg.Cached(uint64(next), uint64(to)+1, recentBytes)
 		if len(held) == 0 {
@@ -142,7 +144,7 @@ func (l *Log) scanRecent(from, to Index, fn func(e *Entry) error) (next Index, e
 		for len(held) > 0 {
 			place, err := seg.Locate(uint64(next))
 			if err != nil {
-				return next, nil // it went meanwhile
+				return next, nil // deleted concurrently
 			}
 			var ok bool
 			if e, ok = visible(&held[0], place, e.Commands); ok {
@@ -171,7 +173,7 @@ func (l *Log) scanPack(from *packs.Set, sequence uint64, first, last Index, fn f
 	}, fn)
 }
 
-// entriesOf puts the commands that scan visits together to entries.
+// entriesOf groups the commands that scan visits into entries.
 func entriesOf(scan func(visit func(*packs.Command) error) error, fn func(*Entry) error) error {
 	var e Entry
 	hand := func() error {
@@ -200,7 +202,7 @@ func entriesOf(scan func(visit func(*packs.Command) error) error, fn func(*Entry
 	return hand()
 }
 
-// SegmentFile is the path of the file that has a segment, or what is left of it, for error messages.
+// SegmentFile returns the path of a segment's file or pack, for error messages.
 func (l *Log) SegmentFile(sequence uint64) string {
 	f := l.files.Load()
 	for _, s := range f.seg.Segments() {

@@ -13,11 +13,11 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// What was just written is scanned without reading a file, and is what the files have.
+// Recently written entries are scanned without reading a file, and match the files.
 func TestNewEntriesAreScannedInMemory(t *testing.T) {
 	fs := vfs.NewFault(1)
 	cfg := loneConfig(fs, newListMachine())
-	cfg.Options.SegmentBytes = 4 << 20 // all in one: where entries of closed segments lie is read from them
+	cfg.Options.SegmentBytes = 4 << 20 // one segment: locating an entry of a closed segment reads the file
 	l, err := Open(cfg)
 	must.OK(t, err)
 	defer closeLog(t, l)
@@ -25,7 +25,7 @@ func TestNewEntriesAreScannedInMemory(t *testing.T) {
 		mustPropose(t, l, set("small", fmt.Sprint(i)))
 		mustPropose(t, l, set("large", string(bytes.Repeat([]byte{byte('a' + i)}, 2*smallOptions.BundleBytes))))
 	}
-	for l.Applied() < Index(l.seg().Last()) { // a proposal may have its answer first
+	for l.Applied() < Index(l.seg().Last()) { // a proposal may complete before the applied index advances
 		runtime.Gosched()
 	}
 	first := Index(l.seg().First())
@@ -40,7 +40,7 @@ func TestNewEntriesAreScannedInMemory(t *testing.T) {
 	}
 	var reads atomic.Int64
 	fs.BeforeOp(func(op vfs.Op) {
-		if op.Kind == vfs.OpRead && strings.Contains(op.Name, "/log/") { // checkpoints go on meanwhile
+		if op.Kind == vfs.OpRead && strings.Contains(op.Name, "/log/") { // ignore concurrent checkpoints
 			reads.Add(1)
 		}
 	})

@@ -9,14 +9,14 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// readQueue coalesces ReadIndex calls: one question to the quorum is on its way, those that come meanwhile share the
-// next. It is owned by the host.
+// readQueue coalesces ReadIndex calls: one request to the quorum is in flight, and calls that arrive meanwhile share
+// the next one. The host owns it.
 type readQueue struct {
 	h      *host
 	next   []chan<- readAnswer
 	asked  []chan<- readAnswer
 	serial uint64
-	age    int // ticks since asked
+	age    int // ticks since the request was sent
 }
 
 type readAnswer struct {
@@ -24,20 +24,20 @@ type readAnswer struct {
 	err   error
 }
 
-// ask sends the next question, if nobody waits for one.
+// send sends the next request, unless one is in flight.
 func (q *readQueue) ask() {
 	if len(q.next) == 0 || len(q.asked) > 0 {
 		return
 	}
 	if q.h.leader == raft.None {
 		if q.h.l.loneVoter() {
-			return // it is about to lead
+			return // about to become the leader
 		}
 		q.failNext(q.h.notLeading())
 		return
 	}
 	if q.h.role == raft.StateLeader && !q.h.serving() {
-		return // what an earlier term left may be committed and not applied; the applier wakes the host
+		return // entries of an earlier term may be committed but not applied; the applier wakes the host
 	}
 	q.asked, q.next = q.next, nil
 	q.age = 0
@@ -45,8 +45,8 @@ func (q *readQueue) ask() {
 	q.h.rn.ReadIndex(q.mark())
 }
 
-// mark names the question that is on its way. Answers to questions of an earlier incarnation of this replica may still arrive:
-// their index is too old.
+// mark identifies the request in flight. Responses to requests of an earlier incarnation of this replica may still
+// arrive, and their index is stale.
 func (q *readQueue) mark() []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, q.h.incarnation), q.serial)
 }
@@ -63,7 +63,7 @@ func (q *readQueue) states(states []raft.ReadState) {
 	}
 }
 
-// retry asks again when the question or its answer seems lost: the library drops both while there is no leader.
+// retry resends when the request or its response seems lost. The raft library drops both while there is no leader.
 func (q *readQueue) retry() {
 	if len(q.asked) == 0 {
 		return
@@ -87,8 +87,8 @@ func (q *readQueue) failAll(err error) {
 	q.failNext(err)
 }
 
-// ReadIndex is a barrier: when it returns nil, this replica has applied everything that was committed anywhere when it
-// was called. It asks the quorum, one question for all that call at the same time.
+// ReadIndex is a read barrier: when it returns nil, this replica has applied everything that was committed before the
+// call. Concurrent callers share one request to the quorum.
 func (l *Log) ReadIndex(ctx context.Context) error {
 	c := make(chan readAnswer, 1)
 	ok := l.inbox.call(func() {
@@ -112,7 +112,7 @@ func (l *Log) ReadIndex(ctx context.Context) error {
 	}
 }
 
-// applyWaiters wakes those who wait for an applied index.
+// applyWaiters wakes goroutines that wait for an index to be applied.
 type applyWaiters struct {
 	mu      sync.Mutex
 	waiting []applyWaiter

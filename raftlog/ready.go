@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// ready performs one Ready: fill in payloads, then hand every message to whom it is for.
+// ready processes one Ready: it fills in the payloads and dispatches every message.
 func (h *host) ready(rd raft.Ready) {
 	defer h.borrowed.end()
 	if !raft.IsEmptySnap(rd.Snapshot) {
@@ -39,8 +39,8 @@ func (h *host) ready(rd raft.Ready) {
 	}
 }
 
-// fill notes the payloads of new entries, and puts those that were proposed here in the place of their tickets. Only entries that this
-// leader has just proposed carry a ticket: eight bytes, less than any payload.
+// fill records the payloads of new entries and substitutes locally proposed payloads for their placeholders. Only
+// entries that this leader has just proposed carry a placeholder, which at eight bytes is shorter than any payload.
 func (h *host) fill(entries []*raftpb.Entry) {
 	if len(entries) > 0 {
 		h.forget(entries[0].GetIndex())
@@ -66,7 +66,8 @@ func (h *host) fill(entries []*raftpb.Entry) {
 	}
 }
 
-// receive keeps the payload of an entry that came by a message. One that was proposed here, and came back, is there already.
+// receive records the payload of an entry received from a peer. A locally proposed entry that comes back is already
+// recorded.
 func (h *host) receive(e *raftpb.Entry) {
 	key := entryKey{e.GetIndex(), e.GetTerm()}
 	if h.pending[key] != nil {
@@ -78,8 +79,8 @@ func (h *host) receive(e *raftpb.Entry) {
 	}
 }
 
-// forget drops the received entries from an index on, in whose place others have come. The writer may not be done with them: the garbage
-// collector has their memory.
+// dropReceived drops the received entries from an index on, which have been overwritten. The writer may still use them,
+// so their memory is left to the garbage collector.
 func (h *host) forget(from uint64) {
 	if from > h.received {
 		return
@@ -96,9 +97,9 @@ func (h *host) forget(from uint64) {
 func (h *host) leadership(s *raft.SoftState) {
 	level := slog.LevelInfo
 	if s.RaftState == raft.StateCandidate || s.RaftState == raft.StatePreCandidate || s.Lead == h.leader {
-		level = slog.LevelDebug // on the way to a leader
+		level = slog.LevelDebug // election in progress
 	}
-	h.l.logger.Log(h.l.ctx, level, "leadership", "role", s.RaftState.String(), "leader", s.Lead)
+	h.l.logger.Log(h.l.ctx, level, "leadership changed", "role", s.RaftState.String(), "leader", s.Lead)
 	switch {
 	case s.RaftState == h.role:
 	case s.RaftState == raft.StateLeader:
@@ -107,7 +108,7 @@ func (h *host) leadership(s *raft.SoftState) {
 		h.transfer = false
 	}
 	if s.Lead != raft.None && s.Lead != uint64(h.l.cfg.Replica) {
-		h.handing = nil // awaitLeader sees it
+		h.handing = nil // awaitLeader sees the new leader
 	}
 	if s.RaftState != raft.StateLeader {
 		h.forgetChanges()
@@ -118,7 +119,7 @@ func (h *host) leadership(s *raft.SoftState) {
 	}
 }
 
-// toStored is an entry as the segments keep it.
+// toStored converts an entry to its segment representation.
 func (h *host) toStored(e *raftpb.Entry) segment.Entry {
 	out := segment.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Type: frameNormal}
 	if e.GetType() != raftpb.EntryNormal {
@@ -139,8 +140,8 @@ func (h *host) toStored(e *raftpb.Entry) segment.Entry {
 	return out
 }
 
-// toWriter hands on a storage append. A hard state that only moves commit, with nobody waiting for it, is not worth a
-// write: the next frame carries it.
+// toWriter passes a storage append to the writer. A hard state that only advances the commit index, with no response
+// waiting for it, is not written separately; the next frame carries it.
 func (h *host) toWriter(m *raftpb.Message) {
 	w := &appendWork{responses: m.Responses, snapshot: m.Snapshot}
 	if m.Term != nil || m.Vote != nil || m.Commit != nil {
@@ -161,7 +162,7 @@ func (h *host) toWriter(m *raftpb.Message) {
 	w.entries = make([]segment.Entry, len(m.Entries))
 	for i, e := range m.Entries {
 		w.entries[i] = h.toStored(e)
-		// An entry that carries no time, a no-op or a membership change, is filed under the highest one so far.
+		// An entry without a time (a no-op or a membership change) gets the highest time so far.
 		if highest := h.clock.floor(w.entries[i].Time); w.entries[i].Time == 0 {
 			w.entries[i].Time = highest
 		}
@@ -173,7 +174,7 @@ func (h *host) toWriter(m *raftpb.Message) {
 	h.l.writer.put(w)
 }
 
-// toApplier hands on committed entries, together with who waits for each.
+// toApplier passes committed entries, with their waiting tickets, to the applier.
 func (h *host) toApplier(m *raftpb.Message) {
 	w := &applyWork{responses: m.Responses, entries: make([]committed, len(m.Entries))}
 	for i, e := range m.Entries {

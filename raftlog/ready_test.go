@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 )
 
-// lateFiller is a leader of three voters that the library drives, without a host around it.
+// lateFiller is a leader of three voters that uses the raft library directly, without a host.
 type lateFiller struct {
 	rn      *raft.RawNode
 	storage *raft.MemoryStorage
@@ -44,7 +44,7 @@ func newLateFiller(t *testing.T) *lateFiller {
 	return f
 }
 
-// turn performs Readys as host.ready does: fill first, then look at the messages, which it returns.
+// turn processes Readys as host.ready does: it fills in payloads first, then collects and returns the messages.
 func (f *lateFiller) turn(t *testing.T, fill func(*raftpb.Entry)) (messages []*raftpb.Message) {
 	t.Helper()
 	for f.rn.HasReady() {
@@ -72,7 +72,7 @@ func (f *lateFiller) turn(t *testing.T, fill func(*raftpb.Entry)) (messages []*r
 	return messages
 }
 
-// answer steps a message of a peer.
+// respond steps a message from a peer.
 func (f *lateFiller) answer(t *testing.T, from uint64, m *raftpb.Message) {
 	t.Helper()
 	m.From, m.To, m.Term = proto.Uint64(from), proto.Uint64(1), proto.Uint64(f.rn.BasicStatus().HardState.GetTerm())
@@ -84,8 +84,8 @@ func (f *lateFiller) step(t *testing.T, m *raftpb.Message) {
 	must.OK(t, f.rn.Step(m))
 }
 
-// TestLateFill guards what host.fill leans on: the entries of a Ready are the library's own, so that a payload which is
-// put into them shows in every message that carries them, in this Ready and in later ones, and when they are applied.
+// TestLateFill guards the assumption of host.fill: a Ready shares its entries with the raft library, so a payload put
+// into them appears in every message that carries them, in this and later Readys, and when they are applied.
 func TestLateFill(t *testing.T) {
 	f := newLateFiller(t)
 	f.step(t, &raftpb.Message{
@@ -133,8 +133,8 @@ func TestLateFill(t *testing.T) {
 	}
 }
 
-// TestUnstoredCommandsComeBackInOrder: commands that a lost leadership left in the log are found not stored one after
-// another, or many at once, and go before all others in the order in which they were proposed.
+// TestUnstoredCommandsRetryInOrder checks that commands from a lost leadership that turn out not to be stored, one by
+// one or many at once, are retried before all others and in their original order.
 func TestUnstoredCommandsComeBackInOrder(t *testing.T) {
 	ticket := func(name string) *Ticket {
 		return &Ticket{command: Command{Head: []byte(name)}, done: make(chan struct{})}
@@ -177,7 +177,7 @@ func TestUnstoredCommandsComeBackInOrder(t *testing.T) {
 	}
 }
 
-// TestAnswersOfAnEarlierLifeAreIgnored: the answer to a barrier that was asked before a restart may arrive after it.
+// TestStaleReadIndexResponseIsIgnored covers a response that arrives after a restart, for a request sent before it.
 func TestAnswersOfAnEarlierLifeAreIgnored(t *testing.T) {
 	asked := func(incarnation uint64) (*readQueue, chan readAnswer) {
 		c := make(chan readAnswer, 1)
@@ -195,7 +195,7 @@ func TestAnswersOfAnEarlierLifeAreIgnored(t *testing.T) {
 	}
 }
 
-// TestWorksOfAnEndedApplierAreAnswered: after a failure the host may still hand over entries that somebody waits for.
+// TestStoppedApplierResolvesTickets covers entries with waiting tickets that the host hands over after a failure.
 func TestWorksOfAnEndedApplierAreAnswered(t *testing.T) {
 	a := &applier{l: &Log{}, wake: notify.NewSignal()}
 	work := func() (*applyWork, *Ticket) {

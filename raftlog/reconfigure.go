@@ -10,15 +10,15 @@ import (
 // Member is a replica that a log should have.
 type Member struct {
 	Replica ReplicaID
-	Voter   bool // else it learns
+	Voter   bool // otherwise a learner
 }
 
-// UsedIDError says that a replica cannot be added, now or ever: ids are added in ascending order, each once. The caller
-// has to give the replica a new id. It is an ErrMembership.
+// UsedIDError means that a replica id can never be added, because ids are added once each, in ascending order. The
+// caller must give the replica a new id. It matches ErrMembership.
 type UsedIDError struct{ Replica, Highest ReplicaID }
 
 func (e *UsedIDError) Error() string {
-	return fmt.Sprintf("%v: replica id %d is not new, ids up to %d were used", ErrMembership, e.Replica, e.Highest)
+	return fmt.Sprintf("%v: replica id %d cannot be reused; ids up to %d have been used", ErrMembership, e.Replica, e.Highest)
 }
 
 // Unwrap returns ErrMembership.
@@ -35,15 +35,15 @@ func (l *Log) HasMembers(wanted []Member) bool {
 	})
 }
 
-// promoteLag is how many entries a learner may be behind and still become a voter: the rest comes while it votes.
+// promoteLag is how many entries a learner may lag and still be promoted. It catches up as a voter.
 const promoteLag = 1000
 
-// Reconfigure makes one step from the membership that the log has to the one that it should have, and says whether they are the same.
-// This replica must lead.
+// Reconfigure takes one step from the current membership towards the wanted one, and reports whether they are equal.
+// This replica must be the leader.
 //
-// New replicas come first, learn, and vote when they have caught up. Only then the surplus ones are removed, so that there are never fewer
-// copies than before. The leader does not remove itself: it hands over, and its successor takes that step. A step
-// that would leave the log without a reachable majority waits.
+// New replicas are added first, as learners, and promoted once they have caught up. Only then are surplus replicas
+// removed, so that the number of copies never drops below the original. The leader does not remove itself: it transfers
+// leadership, and its successor removes it. A step that would leave the log without a reachable majority is postponed.
 func (l *Log) Reconfigure(ctx context.Context, wanted []Member) (inEffect bool, err error) {
 	s := l.Status()
 	if !s.Serving {
@@ -68,10 +68,11 @@ func (l *Log) Reconfigure(ctx context.Context, wanted []Member) (inEffect bool, 
 	return false, l.Remove(ctx, surplus)
 }
 
-// addMissing makes the next step towards the members that are wanted, and says whether all of them are there and vote if they should.
+// addMissing takes the next step to add or promote wanted members, and reports whether all of them are present and vote
+// if they should.
 func (l *Log) addMissing(ctx context.Context, s *Status, progress map[ReplicaID]Progress, wanted []Member) (complete bool, err error) {
 	complete = true
-	ordered := slices.SortedFunc(slices.Values(wanted), func(a, b Member) int { return cmp.Compare(a.Replica, b.Replica) }) // ids rise
+	ordered := slices.SortedFunc(slices.Values(wanted), func(a, b Member) int { return cmp.Compare(a.Replica, b.Replica) }) // ids must be added in ascending order
 	for _, w := range ordered {
 		votes, learns := slices.Contains(s.Voters, w.Replica), slices.Contains(s.Learners, w.Replica)
 		switch p := progress[w.Replica]; {
@@ -86,8 +87,7 @@ func (l *Log) addMissing(ctx context.Context, s *Status, progress map[ReplicaID]
 	return complete, nil
 }
 
-// surplus is the replica to remove or demote next, 0 if there is none. Unreachable replicas come first, and this one
-// comes last.
+// surplus returns the replica to remove or demote next, or 0. Unreachable replicas come first, and this replica last.
 func (s *Status) surplus(progress map[ReplicaID]Progress, wanted []Member) (id ReplicaID, demote bool) {
 	for _, has := range slices.Concat(s.Voters, s.Learners) {
 		i := slices.IndexFunc(wanted, func(w Member) bool { return w.Replica == has })
@@ -101,7 +101,7 @@ func (s *Status) surplus(progress map[ReplicaID]Progress, wanted []Member) (id R
 	return id, demote
 }
 
-// majorityWithout reports whether most of the voters would be reachable without one replica.
+// majorityWithout reports whether a majority of the voters would be reachable without one replica.
 func (s *Status) majorityWithout(progress map[ReplicaID]Progress, gone ReplicaID) bool {
 	voters, reachable := 0, 0
 	for _, id := range s.Voters {

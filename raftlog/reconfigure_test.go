@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// steer steps until the membership is the wanted one, through whoever leads.
+// reconfigure calls Reconfigure on the current leader until the membership is the wanted one.
 func (w *simWorld) reconfigure(t *testing.T, wanted ...Member) {
 	t.Helper()
 	for range 1000 {
@@ -27,7 +27,8 @@ func (w *simWorld) reconfigure(t *testing.T, wanted ...Member) {
 	t.Fatalf("voters %v, learners %v, wanted %v", l.Status().Voters, l.Status().Learners, wanted)
 }
 
-// TestReconfigure replaces a voter that has lost its disk, makes a learner of one, and moves the whole log away from its leader.
+// TestReconfigure replaces a voter that has lost its disk, demotes another, and moves the whole log away from its
+// leader.
 func TestReconfigure(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)

@@ -14,11 +14,11 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// A repair never changes the membership, and never deletes a byte before its replacement is verified and durable. So
-// any number of replicas may repair themselves at once. A frame of a segment is patched in place; for anything else
-// the replica replaces all its files by a peer's (replace.go). See docs/decisions/corruption.md.
+// A repair never changes the membership, and never deletes a byte before its replacement is verified and durable, so
+// any number of replicas may repair themselves at once. A segment frame is patched in place; for any other corruption,
+// the replica replaces all its files with a peer's (replace.go). See docs/decisions/corruption.md.
 
-// repair makes one attempt at the corrupt files of a running replica.
+// repair makes one attempt to repair the corrupt files of a running replica.
 func (l *Log) repair() {
 	if l.opt.Integrity.InjectedNoRepair {
 		return
@@ -46,10 +46,10 @@ func (l *Log) repair() {
 	}
 }
 
-// yieldLag is how many entries a follower may lack and still take over at once.
+// yieldLag is how many entries a follower may lag and still take over immediately.
 const yieldLag = 100
 
-// yieldToSound hands leadership to a voter that is up to date and not known to be corrupt, if there is one.
+// yieldToHealthy transfers leadership to a voter that is up to date and not known to be corrupt, if there is one.
 func (l *Log) yieldToSound(peers []*remote) {
 	progress := l.Progress()
 	for _, id := range l.Status().Voters {
@@ -59,7 +59,7 @@ func (l *Log) yieldToSound(peers []*remote) {
 		if !known || id == l.cfg.Replica || corrupt || !responds || p.Match+yieldLag < l.Last() {
 			continue
 		}
-		l.logger.Warn("handing over leadership", "to", uint64(id), "why", "a file is corrupt")
+		l.logger.Warn("transferring leadership", "to", uint64(id), "reason", "a file is corrupt")
 		ctx, cancel := context.WithTimeout(l.ctx, 2*time.Duration(l.opt.ElectionTicks)*l.opt.Tick)
 		err := l.Transfer(ctx, id)
 		if cancel(); err == nil {
@@ -68,7 +68,7 @@ func (l *Log) yieldToSound(peers []*remote) {
 	}
 }
 
-// avoidLeadership hands over whenever this replica wins an election, until ctx ends.
+// avoidLeadership transfers leadership whenever this replica wins an election, until ctx is done.
 func (l *Log) avoidLeadership(ctx context.Context) {
 	l.Lead(ctx, func(context.Context, Term) { l.yieldToSound(l.survey()) })
 }
@@ -109,12 +109,12 @@ func (l *Log) rewriteCheckpoint() {
 	}
 }
 
-// ErrUnreplicated says that no other node is known from which a log could be repaired.
-var ErrUnreplicated = errors.New("no other node is known")
+// ErrUnreplicated means that no other node is known from which a log could be repaired.
+var ErrUnreplicated = errors.New("no other node to repair from")
 
-// Repair repairs the directory of a replica that is not open; cause is the error of Open or Log.Failed, for which
-// IsCorrupt holds. It retries until it succeeds or ctx ends, and returns ErrUnreplicated at once without peers. Open
-// may find further corruption afterwards. Of cfg, the machine is not used.
+// Repair repairs the directory of a closed replica. cause is the error of Open or Log.Failed, for which IsCorrupt
+// holds. Repair retries until it succeeds or ctx is done, and returns ErrUnreplicated immediately if there are no
+// peers. Open may find further corruption afterwards. cfg.Machine is not used.
 func Repair(ctx context.Context, cfg Config, cause error) error {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -147,14 +147,14 @@ func Repair(ctx context.Context, cfg Config, cause error) error {
 	}
 }
 
-// lastOfflineRetry is shorter than lastRepairRetry: a closed replica may be missing from a majority.
+// lastOfflineRetry is shorter than lastRepairRetry because a closed replica may be needed for a quorum.
 const lastOfflineRetry = 5 * time.Second
 
 func (l *Log) repairClosed(cause error) error {
 	if l.opt.Integrity.InjectedNoRepair {
 		return errors.New("repair is disabled")
 	}
-	generation, err := l.readCurrent() // an attempt that failed may have switched it
+	generation, err := l.readCurrent() // a failed attempt may have switched the generation
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (l *Log) repairClosed(cause error) error {
 		l.logger.Info("segment repaired in place", "file", at.File, "position", at.Offset)
 		return nil
 	}
-	// An error that names the directory says that segments are missing, and the newest may be among them.
+	// An error that names the directory means that segments are missing, possibly including the newest.
 	if err := l.replaceClosed(peers, path.Ext(at.File) == ".log"); err != nil {
 		return errors.Join(notPatched, err)
 	}

@@ -21,7 +21,7 @@ import (
 // repairCluster runs replicas on virtual time, and reopens and repairs them as a broker does.
 type repairCluster struct {
 	t       *testing.T
-	nodes   []*repairNode // by replica id, less one
+	nodes   []*repairNode // indexed by replica id minus one
 	written int
 }
 
@@ -140,7 +140,7 @@ func (n *repairNode) Send(to ReplicaID, m Message) {
 	m.Release()
 	time.AfterFunc(time.Millisecond, func() {
 		if l := n.c.node(to).open(); l != nil {
-			_ = l.Step(b, nil) // as if it was lost
+			_ = l.Step(b, nil) // treated as a lost message
 		}
 	})
 }
@@ -212,7 +212,8 @@ func (c *repairCluster) write(records int) {
 	}
 }
 
-// awaitSound waits until replicas have applied all records and the offline verifier finds nothing in their files.
+// awaitHealthy waits until replicas have applied all records and the offline verifier finds no corruption in their
+// files.
 func (c *repairCluster) awaitSound(ids ...ReplicaID) {
 	c.t.Helper()
 	for _, id := range ids {

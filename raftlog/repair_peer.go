@@ -21,9 +21,10 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// This file has both ends of the repair protocol; see docs/format/peer.md. It needs no leader.
+// This file implements both sides of the repair protocol, which needs no leader. See docs/format/peer.md.
 
-// RepairTransport is a Transport that can send repair requests. Without it a log detects corruption and repairs none.
+// RepairTransport is a Transport that can send repair requests. Without it, a log detects corruption but cannot repair
+// it from peers.
 type RepairTransport interface {
 	// RepairPeers returns the other nodes that may have a replica of the log.
 	RepairPeers() []RepairPeer
@@ -53,7 +54,7 @@ type repairRequest struct {
 }
 
 type peerStatus struct {
-	Replica ReplicaID `json:"replica"` // 0: the replica does not open
+	Replica ReplicaID `json:"replica"` // 0 if the replica cannot be opened
 	Term    uint64    `json:"term"`
 	Leads   bool      `json:"leads"`
 	Applied uint64    `json:"applied"`
@@ -116,8 +117,8 @@ func (l *Log) ServeRepair(ctx context.Context, request []byte) ([]byte, error) {
 	return nil, fmt.Errorf("repair operation %q: %w", r.Op, ErrBadMessage)
 }
 
-// ServeRepair handles a repair request for a replica that does not open because it is corrupt. Its sound entries may
-// be the only ones that another replica can get.
+// ServeRepair handles a repair request for a replica that cannot be opened because it is corrupt. Its intact entries
+// may be the only copies available to another replica.
 func (in *Integrity) ServeRepair(fs vfs.FS, uid UID, request []byte) ([]byte, error) {
 	r, err := decodeRepairRequest(request)
 	if err != nil {
@@ -129,7 +130,7 @@ func (in *Integrity) ServeRepair(fs vfs.FS, uid UID, request []byte) ([]byte, er
 	case i >= 0 && r.Op == opStatus:
 		return json.Marshal(peerStatus{Corrupt: true})
 	case i < 0 || r.Op != opEntry:
-		return nil, errors.New("the log is not open here")
+		return nil, errors.New("log is not open on this node")
 	}
 	id, err := Identify(fs, all[i].Dir)
 	if err != nil {
@@ -140,8 +141,8 @@ func (in *Integrity) ServeRepair(fs vfs.FS, uid UID, request []byte) ([]byte, er
 	return r.partOf(payload), err
 }
 
-// offerRepair pins a snapshot of everything that is applied. If term is not 0, this replica must lead in that term,
-// and the snapshot also has every entry that it has sent to any follower.
+// offerRepair pins a snapshot of all applied entries. If term is not 0, this replica must be the leader in that term,
+// and the snapshot also includes every entry that it has sent to any follower.
 func (l *Log) offerRepair(ctx context.Context, id string, term uint64) ([]byte, error) {
 	if term != 0 {
 		last := make(chan uint64, 1)
@@ -213,7 +214,7 @@ func (l *Log) repairPeers() []RepairPeer {
 	return nil
 }
 
-// survey returns the other replicas that respond, the most advanced first.
+// pollPeers returns the other replicas that respond, the most advanced first.
 func (l *Log) survey() []*remote {
 	peers := l.repairPeers()
 	all := make([]*remote, len(peers))
@@ -233,7 +234,7 @@ func (l *Log) survey() []*remote {
 	return all
 }
 
-// entrySource fetches payloads from the first of the peers that has a sound copy.
+// entrySource fetches payloads from the first peer that has an intact copy.
 func (l *Log) entrySource(peers []*remote) segment.Source {
 	return func(index, term uint64, length, crc uint32) ([]byte, error) {
 		for _, p := range peers {
@@ -250,11 +251,11 @@ func (l *Log) entrySource(peers []*remote) segment.Source {
 				return payload, nil
 			}
 		}
-		return nil, fmt.Errorf("no reachable replica has a sound copy of entry %d", index)
+		return nil, fmt.Errorf("no reachable replica has an intact copy of entry %d", index)
 	}
 }
 
-// reportToSource tells a replica that a file copied from it failed verification here, so that it verifies its own.
+// reportToSource notifies a replica that a file copied from it failed verification, so that it verifies its own copy.
 func (l *Log) reportToSource(source ReplicaID, cause error, file string) {
 	if !IsCorrupt(cause) {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// corruptions hit a replica at a place that depends on its id.
+// Each corruption hits a replica at a position that depends on its id.
 var corruptions = []struct {
 	name    string
 	inPlace bool
@@ -38,7 +38,7 @@ func TestRepair(t *testing.T) {
 		for _, victims := range [][]ReplicaID{{1}, {1, 2}, {1, 2, 3}} {
 			for _, stopped := range []bool{false, true} {
 				if len(victims) == 3 && !k.inPlace {
-					continue // see TestRepairWithoutSoundReplicaKeepsData
+					continue // see TestRepairWithoutHealthyReplicaKeepsData
 				}
 				t.Run(fmt.Sprintf("%s/replicas=%d/stopped=%t", k.name, len(victims), stopped), func(t *testing.T) {
 					runRepairCluster(t, 3, func(c *repairCluster) {
@@ -87,8 +87,8 @@ func TestCorruptLeaderHandsOverToSoundReplica(t *testing.T) {
 	})
 }
 
-// TestRepairWaitsForSoundReplica: two replicas that need a whole copy keep their majority and their data while the
-// third is down. Its copy lacks what they wrote meanwhile.
+// TestRepairWaitsForHealthyReplica checks that two replicas that need a full copy keep their quorum and their data
+// while the third is down. Its copy lacks the entries they wrote in the meantime.
 func TestRepairWaitsForSoundReplica(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.stop(3)
@@ -106,7 +106,7 @@ func TestRepairWaitsForSoundReplica(t *testing.T) {
 	})
 }
 
-// TestRepairKeepsVoteAndNewerEntries: the copy comes from a replica that lags and cannot catch up.
+// TestRepairKeepsVoteAndNewerEntries repairs from a replica that lags and cannot catch up.
 func TestRepairKeepsVoteAndNewerEntries(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.stop(3)
@@ -130,7 +130,7 @@ func TestRepairKeepsVoteAndNewerEntries(t *testing.T) {
 	})
 }
 
-// TestRepairBetweenClosedReplicas: only two replicas have some entries, and neither opens.
+// TestRepairBetweenClosedReplicas covers entries held by only two replicas, neither of which can be opened.
 func TestRepairBetweenClosedReplicas(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.stop(3)
@@ -159,7 +159,8 @@ func TestRepairWithoutSoundReplicaKeepsData(t *testing.T) {
 	})
 }
 
-// TestRepairOfUnreadableTail: a replica that cannot tell what it acknowledged waits until all other voters respond.
+// TestRepairOfUnreadableTail checks that a replica that cannot determine what it acknowledged waits until all other
+// voters respond.
 func TestRepairOfUnreadableTail(t *testing.T) {
 	for name, hit := range map[string]func(*repairNode){
 		"lost sector": func(n *repairNode) { n.zeroFrame(45) },
@@ -199,7 +200,7 @@ func TestLaggingFollowerOfCorruptLeader(t *testing.T) {
 	})
 }
 
-// TestNewReplicaOfCorruptLeader: nothing but the copy reads the corrupt file.
+// TestNewReplicaOfCorruptLeader covers a corrupt file that only the snapshot transfer reads.
 func TestNewReplicaOfCorruptLeader(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.node(1).flipPayload(5)
@@ -209,7 +210,8 @@ func TestNewReplicaOfCorruptLeader(t *testing.T) {
 	})
 }
 
-// TestRepairSourceFindsOwnCorruption: a source that turns out to be corrupt repairs itself, and the copy is retried.
+// TestRepairSourceFindsOwnCorruption checks that a source that turns out to be corrupt repairs itself, and that the
+// copy is retried.
 func TestRepairSourceFindsOwnCorruption(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.stop(3)

@@ -14,18 +14,18 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// A replica replaces its files by pulling a peer's snapshot into the next generation, appending its own hard state and
-// its own entries after that snapshot, and switching generations. It keeps every vote and every entry that it has
-// acknowledged, and therefore its id. A snapshot holds only committed entries, so the peer need not lead.
+// A replica replaces its files by downloading a peer's snapshot into the next generation, appending its own hard state
+// and its own entries after that snapshot, and switching generations. It keeps every vote and every entry that it has
+// acknowledged, and therefore its id. A snapshot holds only committed entries, so the peer need not be the leader.
 
-var errNoSoundReplica = errors.New("no replica without corruption is reachable")
+var errNoSoundReplica = errors.New("no healthy replica is reachable")
 
-// ReplacementReady is closed when a verified copy is ready to replace this replica's corrupt files. Close installs it;
-// the owner should close the log and open it again.
+// ReplacementReady returns a channel that is closed when a verified copy is ready to replace this replica's corrupt
+// files. Close installs the copy, so the owner should close and reopen the log.
 func (l *Log) ReplacementReady() <-chan struct{} { return l.replacement }
 
-// stageReplacement pulls a snapshot while the replica keeps running. It shares the next generation with snapshots
-// that raft sends; one of those serves as well.
+// stageReplacement downloads a snapshot while the replica keeps running. It shares the next generation with snapshots
+// sent by raft, which serve as a replacement too.
 func (l *Log) stageReplacement(peers []*remote) error {
 	s := &l.snaps
 	s.mu.Lock()
@@ -55,8 +55,8 @@ func (l *Log) stageReplacement(peers []*remote) error {
 	return nil
 }
 
-// installReplacement switches to a staged generation. It runs in Close, when nothing writes any more. After a failure
-// the current generation stays in use, and its repair starts over.
+// installReplacement switches to a staged generation. It runs in Close, after all writes have stopped. On failure the
+// current generation stays in use, and its repair starts over.
 func (l *Log) installReplacement() {
 	l.snaps.mu.Lock()
 	p := l.snaps.prepared
@@ -67,11 +67,11 @@ func (l *Log) installReplacement() {
 	hard := l.seg().Hard()
 	hard.Commit = max(hard.Commit, l.applied.Load())
 	if err := l.replace(p, hard, l.seg()); err != nil {
-		l.logger.Warn("cannot install the replacement for corrupt files", "err", err)
+		l.logger.Warn("failed to install replacement for corrupt files", "err", err)
 	}
 }
 
-// replaceClosed replaces the files of a replica that is not open. Its own suffix is used if it is complete and
+// replaceClosed replaces the files of a closed replica. The replica's own log suffix is kept if it is complete and
 // readable.
 func (l *Log) replaceClosed(peers []*remote, complete bool) error {
 	if !complete {
@@ -89,7 +89,7 @@ func (l *Log) replaceClosed(peers []*remote, complete bool) error {
 	return l.withSuffix(p.index, func(own *segment.Log) error { return l.replace(p, own.Hard(), own) })
 }
 
-var errSuffixLost = errors.New("the end of this replica's log is not readable")
+var errSuffixLost = errors.New("the end of this replica's log is unreadable")
 
 // withSuffix opens the part of a closed replica's log that follows an entry.
 func (l *Log) withSuffix(index uint64, use func(*segment.Log) error) error {
@@ -111,17 +111,17 @@ func (l *Log) withSuffix(index uint64, use func(*segment.Log) error) error {
 	return use(own)
 }
 
-// replaceWithoutSuffix is for a replica that cannot tell what it has acknowledged or voted for. It has been silent
-// since before the survey, so:
+// replaceWithoutSuffix repairs a replica that cannot determine what it has acknowledged or voted for. It has sent
+// nothing since before pollPeers, so:
 //
-//   - No vote of it lies in a term above that of the leader if no other voter has a higher term: the candidate would.
-//     In the leader's term it votes for itself, which grants nothing.
-//   - What it acknowledged in the leader's term precedes the leader's last entry, and what it acknowledged earlier is
-//     in the leader's log or can never be committed. The snapshot contains that last entry.
+//   - If no other voter has a term above the leader's, this replica has not voted in such a term, because the candidate
+//     would have that term. In the leader's term it votes for itself, which grants nothing.
+//   - Entries that it acknowledged in the leader's term precede the leader's last entry, and those it acknowledged
+//     earlier are in the leader's log or can never be committed. The snapshot contains that last entry.
 func (l *Log) replaceWithoutSuffix(peers []*remote) error {
 	i := slices.IndexFunc(peers, func(p *remote) bool { return p.Leads && !p.Corrupt })
 	if i < 0 {
-		return fmt.Errorf("%w, and no replica without corruption leads", errSuffixLost)
+		return fmt.Errorf("%w, and no healthy replica is the leader", errSuffixLost)
 	}
 	leader := peers[i]
 	p, err := l.pullFrom(leader, leader.Term, func(snap *raftpb.SnapshotMetadata) error {
@@ -150,7 +150,7 @@ func checkSuffix(own *segment.Log, index uint64) error {
 	return own.Scan(index+1, func(segment.Entry, Place) error { return nil })
 }
 
-// pullFromAny pulls a snapshot of the first peer without known corruption whose last entry passes usable.
+// pullFromAny downloads a snapshot from the first peer that has no known corruption and whose last entry passes usable.
 func (l *Log) pullFromAny(peers []*remote, usable func(index uint64) error) (*prepared, error) {
 	var errs []error
 	for _, from := range peers {
@@ -175,7 +175,7 @@ func (l *Log) pullFrom(from *remote, term uint64, usable func(*raftpb.SnapshotMe
 	if err != nil {
 		return nil, err
 	}
-	defer func() { // an offer that is not released expires
+	defer func() { // best effort: an unreleased offer expires
 		_, _ = from.call(l.ctx, statusTimeout, repairRequest{Op: opRelease, Replica: l.cfg.Replica})
 	}()
 	snap := &raftpb.Snapshot{}
@@ -211,15 +211,16 @@ func (l *Log) checkFreeSpace(snap *raftpb.Snapshot) error {
 		need += f.Bytes
 	}
 	if free, _, err := l.cfg.FS.Space(l.cfg.Dir); err == nil && free < uint64(need) {
-		return fmt.Errorf("the copy needs %d bytes of free space, %d are available", need, free)
+		return fmt.Errorf("replica copy needs %d bytes of free space, %d available", need, free)
 	}
 	return nil
 }
 
-// replace completes a pulled generation with a hard state and the suffix of own, which may be nil, and switches to it.
+// replace completes a downloaded generation with a hard state and the suffix of own, which may be nil, and switches to
+// it.
 func (l *Log) replace(p *prepared, hard segment.HardState, own *segment.Log) error {
 	dir := l.generationDir(p.generation)
-	// From here on the files differ from the snapshot, so no later pull may resume them.
+	// From here on the files differ from the snapshot, so no later download may resume them.
 	if err := errors.Join(l.cfg.FS.Remove(path.Join(dir, "incoming")), l.cfg.FS.SyncDir(dir)); err != nil {
 		return err
 	}
@@ -248,8 +249,8 @@ func (l *Log) replace(p *prepared, hard segment.HardState, own *segment.Log) err
 	return nil
 }
 
-// copySuffix appends the entries of own that follow a snapshot. Like raft, it drops them if they follow another entry
-// than the snapshot's last: then they can never be committed.
+// copySuffix appends the entries of own that follow a snapshot. Like raft, it drops them if own conflicts with the
+// snapshot's last entry, because they can then never be committed.
 func copySuffix(to, own *segment.Log, p *prepared, commit uint64) error {
 	if own.Last() <= p.index {
 		return nil
@@ -264,7 +265,7 @@ func copySuffix(to, own *segment.Log, p *prepared, commit uint64) error {
 	}
 	return own.Scan(p.index+1, func(e segment.Entry, _ Place) error {
 		if len(e.Payload) > 0 {
-			e.Payload = [][]byte{bytes.Clone(e.Payload[0])} // Append keeps it
+			e.Payload = [][]byte{bytes.Clone(e.Payload[0])} // Append retains the payload
 		}
 		return to.Append(nil, []segment.Entry{e})
 	})

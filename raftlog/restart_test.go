@@ -9,9 +9,9 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestPowerLossAfterKill kills the process at every file operation, starts it again, has it acknowledge something, and
-// takes the power. What the killed process had renamed or written without syncing is seen by the next one, which must
-// make it durable before it builds on it.
+// TestPowerLossAfterKill kills the process at every file operation, restarts it, lets it acknowledge a command, and
+// cuts the power. The second process sees the unsynced renames and writes of the first, and must make them durable
+// before relying on them.
 func TestPowerLossAfterKill(t *testing.T) {
 	config := func(fs vfs.FS) (Config, *listMachine) {
 		m := newListMachine()

@@ -18,39 +18,42 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// Salvage is the repair of a stopped replica without a peer: what is damaged is given up, and everything else keeps its
-// place. All changes are staged and verified before any is made; they are ordered so that a crash between two of them
-// leaves a directory that Salvage accepts again.
+// Salvage repairs a stopped replica without a peer: corrupt data is discarded, and everything else keeps its location.
+// All changes are staged and verified before any is made. They are ordered so that a crash between two of them leaves a
+// directory that Salvage accepts again.
 
-// ErrReplicated says that Salvage would make the replica's log differ from those of its peers.
-var ErrReplicated = errors.New("the log has other replicas, and would differ from theirs afterwards")
+// ErrReplicated means that Salvage would make the replica's log differ from those of its peers.
+var ErrReplicated = errors.New("log has other replicas and would diverge from them")
 
-// ErrUnknownEffect says that a damaged entry is newer than the checkpoint, so that the offsets of the records behind it
-// depend on bytes that are lost. SalvageOptions.Truncate gives these records up.
-var ErrUnknownEffect = errors.New("the entry is newer than the checkpoint, and what it changed is unknown")
+// ErrUnknownEffect means that a corrupt entry is newer than the checkpoint, so the offsets of later records depend on
+// lost data. SalvageOptions.Truncate discards those records.
+var ErrUnknownEffect = errors.New("entry is newer than the checkpoint, and its effect is unknown")
 
-// SalvageMachine knows the commands of a log. The metadata log has none: its checkpoint says all that matters.
+// SalvageMachine interprets the commands of a log for Salvage. The metadata log needs none, because its checkpoint
+// holds all relevant state.
 type SalvageMachine interface {
 	// Restore is called first, with the checkpoint that the replica will start from.
 	Restore(Checkpoint) error
-	// Sections lists the parts of an entry that have checksums of their own.
+	// Sections lists the parts of an entry that have their own checksums.
 	Sections(*Entry) []Section
-	// Blank replaces the damaged sections of an entry by placeholders, in the entry's memory.
+	// Blank replaces the corrupt sections of an entry with placeholders, in place.
 	Blank(*Entry) error
-	// Rebuild makes commands that store what a damaged entry stored, from the machine's index. ok is false if the index
-	// does not cover the entry.
+	// Rebuild reconstructs the commands of a corrupt entry from the machine's index. ok is false if the index does not
+	// cover the entry.
 	Rebuild(sequence uint64, index Index, segment []byte) (e RebuiltEntry, ok bool)
 	// RebuildPack does the same for the commands that a pack has lost.
 	RebuildPack(*DamagedPack) ([]RebuiltEntry, error)
-	// Truncate says that the log will end within a segment. Dropped is shown the intact entries that are given up.
+	// Truncate reports that the log will be truncated within a segment. Dropped is called for each intact entry that is
+	// discarded.
 	Truncate(sequence uint64)
 	Dropped(*Entry)
-	// Entry is shown the whole log as it will be, if any file has changed. Files follows, for the files of Log.Files.
+	// If any file has changed, Entry is called for every entry of the salvaged log. Files is then called with the files
+	// of Log.Files.
 	Entry(*Entry) error
 	Files(fs *vfs.Staged, names []string) error
 }
 
-// SalvageConfig says which replica to salvage.
+// SalvageConfig specifies the replica to salvage.
 type SalvageConfig struct {
 	FS      *vfs.Staged
 	Dir     string
@@ -58,11 +61,11 @@ type SalvageConfig struct {
 	SalvageOptions
 }
 
-// SalvageOptions allow Salvage to do what it otherwise rejects.
+// SalvageOptions allow changes that Salvage rejects by default.
 type SalvageOptions struct {
 	// Diverge allows the loss of applied entries although the log has other replicas.
 	Diverge bool
-	// Truncate ends the log of a machine before an entry of unknown effect.
+	// Truncate truncates the log before an entry of unknown effect. It requires a Machine.
 	Truncate bool
 }
 
@@ -74,8 +77,9 @@ type salvage struct {
 	from       *checkpoint.Snapshot
 	restarted  bool // from is the empty state at the beginning of the log
 	replicated bool
-	fellBack   bool // a newer checkpoint is damaged
-	// rebuilt says that entries up to the checkpoint are replaced; blanked, that later ones are replaced or dropped.
+	fellBack   bool // a newer checkpoint is corrupt
+	// rebuilt is set if entries up to the checkpoint are replaced, and blanked if later entries are replaced or
+	// dropped.
 	rebuilt, blanked bool
 	notes            []string
 }
@@ -107,7 +111,7 @@ func (s *salvage) note(format string, args ...any) {
 
 func (s *salvage) sub(name string) string { return path.Join(s.generation, name) }
 
-// chooseCheckpoint finds the newest intact checkpoint. Without one, a log that is still complete can be applied again
+// chooseCheckpoint finds the newest intact checkpoint. If there is none, a log that is still complete can be replayed
 // from its beginning.
 func (s *salvage) chooseCheckpoint() (*checkpoint.Survey, error) {
 	survey, err := checkpoint.TakeSurvey(s.FS, s.sub(ckptPrefix))
@@ -142,7 +146,7 @@ func (s *salvage) chooseCheckpoint() (*checkpoint.Survey, error) {
 	s.from = survey.Intact[0]
 	if len(survey.Damaged) > 0 {
 		s.fellBack = true
-		s.note("a checkpoint is corrupt; the next start applies the log from entry %d", s.from.Index+1)
+		s.note("a checkpoint is corrupt; the next start replays the log from entry %d", s.from.Index+1)
 		survey.Keep(s.FS, 2)
 	}
 	if s.Machine == nil {
@@ -183,7 +187,7 @@ func (s *salvage) salvageFiles(survey *checkpoint.Survey) error {
 	return s.Machine.Files(s.FS, names)
 }
 
-// replay shows the machine every entry that is in effect, in order.
+// replay passes every entry that is not superseded to the machine, in order.
 func (s *salvage) replay() error {
 	segments, err := segment.Files(s.FS, s.sub(logPrefix))
 	if err != nil {
@@ -210,7 +214,7 @@ func (s *salvage) replay() error {
 	err = Inspect(s.FS, s.Dir, Inspector{
 		PackedEntry: func(_ string, e *Entry) error {
 			if uint64(e.Index) >= first.First {
-				return nil // a crash has left both the pack and its segment
+				return nil // a crash left both the pack and its segment
 			}
 			return show(e)
 		},
@@ -234,8 +238,8 @@ func (s *salvage) replay() error {
 	return errors.Join(err, flush(1<<64-1))
 }
 
-// CheckpointForSalvage writes a checkpoint if this replica is the only one, or is corrupt and was not repaired. Salvage
-// can rebuild any entry that a checkpoint has, so a node calls this when it stops.
+// CheckpointForSalvage writes a checkpoint if this replica is the only one, or has unrepaired corruption. Salvage can
+// rebuild any entry that a checkpoint covers, so a node calls this at shutdown.
 func (l *Log) CheckpointForSalvage() error {
 	if !l.loneVoter() && !l.Corrupt() || l.Failed() != nil || l.ckpt().Newest().Index >= l.applied.Load() {
 		return nil
@@ -243,7 +247,7 @@ func (l *Log) CheckpointForSalvage() error {
 	return l.Checkpoint()
 }
 
-// check verifies the replica as it will be, and decides whether it may be changed so.
+// check verifies the staged replica and decides whether the changes are allowed.
 func (s *salvage) check() error {
 	if len(s.FS.Changes()) == 0 {
 		return nil
@@ -251,11 +255,11 @@ func (s *salvage) check() error {
 	differs := slices.ContainsFunc(s.FS.Changes(), func(c vfs.Change) bool { return !c.Removed })
 	switch {
 	case s.replicated && s.restarted:
-		return errors.New("no checkpoint is intact, and the members of the log have changed since it began")
+		return errors.New("no checkpoint is intact, and the log's membership has changed since its creation")
 	case s.replicated && differs && !s.Diverge:
 		return ErrReplicated
 	case s.replicated && s.blanked:
-		return errors.New("entries behind the checkpoint are corrupt, and other replicas may still need them")
+		return errors.New("entries after the checkpoint are corrupt, and other replicas may still need them")
 	}
 	r, err := Verify(s.FS, s.Dir)
 	return errors.Join(append(r.Problems, err)...)

@@ -13,20 +13,20 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// KindPadding is the kind, in every machine, of the command that fills the space of commands that Salvage has dropped.
-// Its version is 1 and its bytes are zeros.
+// KindPadding is the command kind, in every state machine, that fills the space of commands dropped by Salvage. Its
+// version is 1 and its bytes are zeros.
 const KindPadding = 127
 
-// Section is a part of an entry that has a CRC-32C of its own.
+// Section is a part of an entry that has its own CRC-32C.
 type Section struct {
 	Place  Place
 	CRC    uint32 // as stored
 	Intact bool
-	// Header is how many of its first bytes Salvage may correct. The rest is data, which is never guessed.
+	// Header is the number of leading bytes that Salvage may correct. The rest is user data, which is never guessed.
 	Header uint32
 }
 
-// RebuiltEntry is what a machine's index knows of an entry. Term and Time are 0 if it stored nothing.
+// RebuiltEntry is an entry reconstructed from a machine's index. Term and Time are 0 if the entry stored nothing.
 type RebuiltEntry struct {
 	Index    Index
 	Term     Term
@@ -34,42 +34,42 @@ type RebuiltEntry struct {
 	Commands []RebuiltCommand
 }
 
-// RebuiltCommand is a command that takes the place of a damaged one.
+// RebuiltCommand is a command that replaces a corrupt one.
 type RebuiltCommand struct {
-	// End is the offset in the segment at which the command has to end; 0 if its place does not matter.
+	// End is the segment offset at which the command must end, or 0 if its location does not matter.
 	End  uint32
 	Note uint32 // for a pack
-	// Encode may make the command longer by slack bytes, which are too few for padding.
+	// Encode returns the command. It may extend it by slack bytes, which are too few for a padding command.
 	Encode func(slack int) Command
 }
 
-// DamagedPack is what a pack still has of one segment.
+// CorruptPack is the remaining content of one segment in a corrupt pack.
 type DamagedPack struct {
 	Sequence uint64
 	Intact   []Entry
 	Damaged  []DamagedCommand
-	// Incomplete says that commands may be missing from both lists.
+	// Incomplete means that commands may be missing from both lists.
 	Incomplete bool
-	// First and Last are the segment's entries. The machine may correct them if Guessed is set.
+	// First and Last are the segment's index range. The machine may correct them if Guessed is set.
 	First, Last Index
 	Guessed     bool
 }
 
-// DamagedCommand is a command of a pack that fails its checksum.
+// CorruptCommand is a command of a pack that fails its checksum.
 type DamagedCommand struct {
 	Index  Index
 	Offset uint32 // in the segment
 	Bytes  []byte
 }
 
-// correctableBytes bounds the bytes among which a single wrong one is looked for. More extensive damage then passes
-// for it with a probability below 2^-10, and only if it also lies outside every Section.
+// correctableBytes limits the range that is searched for a single wrong byte. More extensive corruption is then
+// mistaken for one with a probability below 2^-10, and only if it also lies outside every Section.
 const correctableBytes = 16 << 10
 
-// mendEntry returns the payload that replaces a damaged one.
+// repairEntry returns the payload that replaces a corrupt one.
 func (s *salvage) mendEntry(h *segment.Hole) ([]byte, error) {
 	if payload := s.correct(h); payload != nil {
-		s.note("entry %d: one wrong byte outside the records is corrected from the checksum", h.Index)
+		s.note("entry %d: corrected one wrong byte outside the records, using the checksum", h.Index)
 		return payload, nil
 	}
 	if h.Index <= s.from.Index || h.Superseded {
@@ -80,9 +80,9 @@ func (s *salvage) mendEntry(h *segment.Hole) ([]byte, error) {
 		if payload, ok := s.blank(h); ok {
 			return payload, nil
 		}
-		return nil, errors.New("the structure of the entry is corrupt, and so is the index of its segment")
+		return nil, errors.New("the entry's structure and its segment's index are both corrupt")
 	}
-	// The entry will be applied, so the more of it stays the better. Machine.Entry checks that no offset moves.
+	// The entry will be applied, so keep as much of it as possible. Machine.Entry checks that no offset changes.
 	s.blanked = true
 	if payload, ok := s.blank(h); ok {
 		return payload, nil
@@ -104,7 +104,7 @@ func (s *salvage) mendEntry(h *segment.Hole) ([]byte, error) {
 	return payload, nil
 }
 
-// rebuild makes a payload from the machine's index, if that covers the entry.
+// rebuild builds a payload from the machine's index, if the index covers the entry.
 func (s *salvage) rebuild(h *segment.Hole) (payload []byte, ok bool, err error) {
 	var e RebuiltEntry
 	if s.Machine != nil && !h.Superseded {
@@ -120,7 +120,7 @@ func (s *salvage) rebuild(h *segment.Hole) (payload []byte, ok bool, err error) 
 	return payload, true, err
 }
 
-// sections parses a payload for a hole. The entry shares its memory.
+// sections parses a candidate payload for a hole. The returned entry aliases the payload.
 func (s *salvage) sections(h *segment.Hole, payload []byte) (e *Entry, sections []Section, ok bool) {
 	if h.Type != frameNormal {
 		return nil, nil, true
@@ -133,7 +133,7 @@ func (s *salvage) sections(h *segment.Hole, payload []byte) (e *Entry, sections 
 	return e, sections, err == nil
 }
 
-// correct returns the original payload if it differs from the damaged one in a single byte that is not data.
+// correct returns the original payload if it differs from the corrupt one in a single byte that is not user data.
 func (s *salvage) correct(h *segment.Hole) []byte {
 	for at, mask := range crc32c.Corrections(0, h.Payload, h.Check) {
 		payload := bytes.Clone(h.Payload)
@@ -152,8 +152,8 @@ func (s *salvage) correct(h *segment.Hole) []byte {
 	return nil
 }
 
-// blank replaces damaged sections, if they account for all of the damage: with their stored checksums in place of their
-// bytes, the payload must match its own.
+// blank replaces the corrupt sections, provided that they account for all of the corruption: the payload's checksum,
+// computed with the sections' stored checksums in place of their bytes, must match.
 func (s *salvage) blank(h *segment.Hole) ([]byte, bool) {
 	payload := bytes.Clone(h.Payload)
 	e, sections, ok := s.sections(h, payload)
@@ -172,7 +172,7 @@ func (s *salvage) blank(h *segment.Hole) ([]byte, bool) {
 	return payload, s.Machine.Blank(e) == nil
 }
 
-// layOut makes a payload in which each command ends where it has to.
+// layOut builds a payload in which each command ends at its required offset.
 func layOut(h *segment.Hole, commands []RebuiltCommand) ([]byte, error) {
 	if len(commands) == 0 && h.Min == 0 {
 		return nil, nil
@@ -203,10 +203,10 @@ func layOut(h *segment.Hole, commands []RebuiltCommand) ([]byte, error) {
 	return payload, nil
 }
 
-// mendPack adds replacements for the commands that a pack has lost.
+// repairPack adds replacements for the commands that a pack has lost.
 func (s *salvage) mendPack(r *packs.Remains) error {
 	if s.Machine == nil {
-		return errors.New("the log has a pack, but its machine makes none")
+		return errors.New("log has a pack, but its state machine does not use packs")
 	}
 	p := &DamagedPack{
 		Sequence: r.Sequence, Incomplete: r.Incomplete, First: Index(r.First), Last: Index(r.Last), Guessed: r.Guessed,
@@ -246,7 +246,7 @@ func (s *salvage) mendPack(r *packs.Remains) error {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Note, b.Note))
 	})
 	end := uint32(1)
-	for i := range r.Commands { // a command whose place does not matter follows the one before
+	for i := range r.Commands { // a command whose location does not matter follows the previous one
 		c := &r.Commands[i]
 		c.Offset = cmp.Or(c.Offset, end)
 		end = c.Offset + uint32(len(c.Bytes))

@@ -10,19 +10,19 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
 )
 
-// saver writes checkpoints in the background, one at a time.
+// checkpointer writes checkpoints in the background, one at a time.
 type saver struct {
 	l       *Log
 	mu      sync.Mutex
 	running bool
 	failed  error
 	tasks   sync.WaitGroup
-	force   []chan error // who asked for a checkpoint
-	wanted  bool         // a snapshot needs one that is newer, or the last attempt found no space
-	unsaved int64        // bytes of log that this attempt would have covered
+	force   []chan error // callers waiting for a checkpoint
+	wanted  bool         // a snapshot needs a newer checkpoint, or the last attempt ran out of space
+	unsaved int64        // log bytes that the failed attempt would have covered
 }
 
-// want asks for a checkpoint of what is applied now, because the newest one cannot be given to every member.
+// request requests a checkpoint of the current state, because the newest one is not usable by every member.
 func (s *saver) want() {
 	s.mu.Lock()
 	first := !s.wanted
@@ -35,8 +35,8 @@ func (s *saver) want() {
 
 func (s *saver) wait() { s.tasks.Wait() }
 
-// consider begins a checkpoint if enough log was applied since the last one, or if somebody asked. It runs on the
-// applier's goroutine.
+// maybeStart starts a checkpoint if enough log has been applied since the last one, or if one was requested. It runs on
+// the applier's goroutine.
 func (s *saver) consider(a *applier) error {
 	s.mu.Lock()
 	due := !s.running && (len(s.force) > 0 || s.wanted || a.sinceFreeze >= a.l.opt.CheckpointBytes)
@@ -48,7 +48,7 @@ func (s *saver) consider(a *applier) error {
 	return s.begin(a)
 }
 
-// begin freezes the machine where it stands and has it written. It runs on the applier's goroutine.
+// begin freezes the state machine and starts writing the checkpoint. It runs on the applier's goroutine.
 func (s *saver) begin(a *applier) error {
 	members, err := proto.Marshal(a.conf)
 	if err != nil {
@@ -96,8 +96,8 @@ func (s *saver) begin(a *applier) error {
 	return nil
 }
 
-// write publishes a checkpoint once the log is durable up to its index. A checkpoint that cannot be written stops the
-// replica: going on would let its restart grow without bound, on a disk that fails. Only a full disk is waited for.
+// write publishes a checkpoint once the log is durable up to its index. A failure stops the replica, because continuing
+// would let the replay at restart grow without bound, on a failing disk. Only a full disk is retried.
 func (s *saver) write(m checkpoint.Meta, frozen Frozen) error {
 	l := s.l
 	if l.seg().Durable() < m.Index {
@@ -117,11 +117,11 @@ func (s *saver) write(m checkpoint.Meta, frozen Frozen) error {
 	}
 	l.seg().SetFloor(m.Index)
 	l.counters.checkpoints.Add(1)
-	l.logger.Debug("checkpoint", "index", m.Index)
+	l.logger.Debug("checkpoint written", "index", m.Index)
 	return nil
 }
 
-// applierNudge has the applier look whether the next checkpoint is due, also when no entry comes.
+// scheduleCheckpoint makes the applier check whether a checkpoint is due, even if no entry arrives.
 func (l *Log) applierNudge() {
 	l.applier.do(func() {
 		if err := l.applier.saver.consider(l.applier); err != nil {
@@ -130,8 +130,8 @@ func (l *Log) applierNudge() {
 	})
 }
 
-// Checkpoint writes a checkpoint of what is applied now and returns when it is published. It is for tests, for a clean
-// stop and for operators: the log writes checkpoints on its own.
+// Checkpoint writes a checkpoint of the current state and returns when it is published. It is for tests, clean shutdown
+// and operators; the log also writes checkpoints automatically.
 func (l *Log) Checkpoint() error {
 	done := make(chan error, 1)
 	s := &l.applier.saver
@@ -147,7 +147,7 @@ func (l *Log) Checkpoint() error {
 	}
 }
 
-// checkpointed returns when the newest checkpoint has an entry, which must be applied.
+// ensureCheckpoint returns once the newest checkpoint covers entry, which must be applied.
 func (l *Log) checkpointed(entry uint64) error {
 	if l.ckpt().Newest().Index >= entry {
 		return nil
@@ -156,7 +156,7 @@ func (l *Log) checkpointed(entry uint64) error {
 		return err
 	}
 	if newest := l.ckpt().Newest().Index; newest < entry {
-		return fmt.Errorf("entry %d is not applied: the newest checkpoint reaches entry %d", entry, newest)
+		return fmt.Errorf("entry %d is not applied: the newest checkpoint ends at entry %d", entry, newest)
 	}
 	return nil
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// Scan calls fn for every applied entry from index from on that carries machine commands, read from the disk and
-// verified. Machines rebuild with it what they derived. The entry's bytes are valid until fn returns.
+// Scan calls fn for every applied entry at or after from that carries state machine commands. Entries are read from
+// disk and verified. State machines use it to rebuild derived data. The entry's bytes are valid until fn returns.
 func (l *Log) Scan(from Index, fn func(e *Entry) error) error {
 	applied := l.applied.Load()
 	return l.scanLog(from, Index(applied), fn)
 }
 
-// errScanned ends a scan early.
+// errScanDone ends a scan early.
 var errScanned = &scanned{}
 
 type scanned struct{}
 
-func (*scanned) Error() string { return "scanned as far as asked" }
+func (*scanned) Error() string { return "scan complete" }
 
-// scanLog is Scan up to and with entry to.
+// scanLog is Scan up to and including entry to.
 func (l *Log) scanLog(from, to Index, fn func(e *Entry) error) error {
 	var e Entry
 	err := l.seg().Scan(uint64(from), func(s segment.Entry, place Place) error {
@@ -42,8 +42,8 @@ func (l *Log) scanLog(from, to Index, fn func(e *Entry) error) error {
 	return err
 }
 
-// visible decodes an entry that carries commands of the machine, into the memory of an earlier one's. Apply skips the others in
-// the same way.
+// decodeMachineEntry decodes an entry that carries state machine commands, reusing the slice earlier. It returns false
+// for other entries, which the applier skips too.
 func visible(s *segment.Entry, place Place, earlier []Applied) (Entry, bool) {
 	if s.Type != frameNormal || s.Len() == 0 {
 		return Entry{Commands: earlier}, false
@@ -56,7 +56,7 @@ func (l *Log) segmentPath(name string) string {
 	return path.Join(l.segmentOptions(l.files.Load().generation).Dir, name)
 }
 
-// describeChange renders a membership change for inspectors.
+// describeChange formats a membership change for inspection tools.
 func describeChange(b []byte) string {
 	change := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(b, change); err != nil {

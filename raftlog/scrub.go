@@ -15,7 +15,7 @@ import (
 // file, so that a node that restarts often still covers all of them.
 func (l *Log) Scrub(ctx context.Context, fs vfs.FS) error {
 	if l.filesNeed > 0 && l.applied.Load() >= l.filesNeed && l.counters.checkpoints.Load() == 0 {
-		if err := l.Checkpoint(); err != nil { // removes the corrupt checkpoint that Open passed over
+		if err := l.Checkpoint(); err != nil { // removes the corrupt checkpoint that Open skipped
 			return err
 		}
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// examine compares the replicas with each other and with what clients were told. All of them have applied the same.
+// examine compares the replicas with each other and with the results that clients received. All replicas have applied
+// the same entries.
 func (w *simWorld) examine() {
 	w.ledger.settle()
 	nodes := w.allNodes()
@@ -28,7 +29,7 @@ func (w *simWorld) examine() {
 	w.countEffects(want)
 }
 
-// countEffects holds the number of commands that the machines applied against the ledger.
+// countEffects checks the number of commands that the state machines applied against the ledger.
 func (w *simWorld) countEffects(s simState) {
 	w.ledger.mu.Lock()
 	effects := uint64(len(w.ledger.effects))
@@ -38,7 +39,7 @@ func (w *simWorld) countEffects(s simState) {
 	}
 }
 
-// compareDisks reads all entries that two replicas have, of every kind, and compares them byte by byte.
+// compareDisks compares all entries, of every kind, that two replicas both have, byte by byte.
 func (w *simWorld) compareDisks(a, b *simNode) {
 	la, _ := a.running()
 	lb, _ := b.running()
@@ -60,7 +61,7 @@ func (w *simWorld) compareDisks(a, b *simNode) {
 	}
 }
 
-// describeStored leaves out the time of entries that carry none: each replica files them under one of its own.
+// describeStored omits the time of entries that carry none, because each replica assigns its own.
 func describeStored(e *segment.Entry) string {
 	body := slices.Concat(e.Payload...)
 	if e.Type != frameNormal || len(body) == 0 {
@@ -69,7 +70,7 @@ func describeStored(e *segment.Entry) string {
 	return fmt.Sprintf("index %d term %d time %d type %d, %d bytes %x", e.Index, e.Term, e.Time, e.Type, len(body), bytesDigest(body))
 }
 
-// scanDisk reads what a replica kept through the public door and holds it against what was applied.
+// scanDisk reads a replica's retained entries through the public API and compares them with the applied ones.
 func (w *simWorld) scanDisk(n *simNode) {
 	l, _ := n.running()
 	last := int64(0)
@@ -91,7 +92,7 @@ func (w *simWorld) scanDisk(n *simNode) {
 	}
 }
 
-// compareScanned holds an entry that was read from a disk against what was applied.
+// compareScanned compares an entry read from disk with the applied one.
 func (w *simWorld) compareScanned(n *simNode, e *Entry) {
 	w.ledger.mu.Lock()
 	known, ok := w.ledger.entries[e.Index]
@@ -102,7 +103,7 @@ func (w *simWorld) compareScanned(n *simNode, e *Entry) {
 	}
 }
 
-// readBack reads a body by its place, as consumers do.
+// readBack reads a body by its location, as consumers do.
 func (w *simWorld) readBack(l *Log, e *Entry) error {
 	for i := range e.Commands {
 		place := e.Commands[i].BodyPlace()

@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// Clients propose commands, several at a time, to whom they believe to lead; what was not answered they propose again
-// under the same name, or give up. Readers ask for barriers.
+// simClients are the running clients. Writers propose several commands at a time to the presumed leader, and retry a
+// command without a result under the same key, or give up. Readers call ReadIndex.
 
 type simClients struct {
 	cancel context.CancelFunc
@@ -40,7 +40,7 @@ type simClient struct {
 	id       uint64
 	sequence uint64
 	rng      *rand.Rand
-	leader   ReplicaID // believed
+	leader   ReplicaID // presumed leader
 }
 
 func newSimClient(w *simWorld, id uint64) *simClient {
@@ -61,7 +61,7 @@ func (c *simClient) run(ctx context.Context) {
 	}
 }
 
-// try proposes a batch to one replica and returns what is to be tried again.
+// try proposes a batch to one replica and returns the commands to retry.
 func (c *simClient) try(ctx context.Context, batch []simKey) (again []simKey) {
 	l := c.target()
 	if l == nil {
@@ -88,7 +88,7 @@ func (c *simClient) try(ctx context.Context, batch []simKey) (again []simKey) {
 		default:
 			c.learn(err)
 			if errors.Is(err, ErrFull) {
-				_ = l.WaitRoom(ctx) // its error is that of the next attempt
+				_ = l.WaitRoom(ctx) // the next attempt gets the same error
 			}
 			if c.rng.Float64() < 0.9 {
 				again = append(again, batch[i])
@@ -101,8 +101,8 @@ func (c *simClient) try(ctx context.Context, batch []simKey) (again []simKey) {
 	return again
 }
 
-// propose makes one attempt and sees to it that its answer is noted, even if the client does not wait for it. Then its memory is used for
-// something else.
+// propose makes one attempt and records its outcome, even if the client does not wait for it. The attempt's memory is
+// then reused.
 func (w *simWorld) propose(l *Log, key simKey, body []byte) (*simAttempt, *Ticket) {
 	a := w.ledger.propose(key)
 	body = append(a.memory.Allocate(len(body))[:0], body...)
@@ -127,7 +127,8 @@ func (w *simWorld) propose(l *Log, key simKey, body []byte) (*simAttempt, *Ticke
 	return a, t
 }
 
-// body is small mostly, sometimes an entry of its own, seldom nearly as large as a segment.
+// body returns a body that is usually small, sometimes large enough for its own entry, and rarely almost as large as a
+// segment.
 func (c *simClient) body() []byte {
 	n := c.rng.IntN(c.w.profile.body)
 	switch p := c.rng.Float64(); {
@@ -143,7 +144,7 @@ func (c *simClient) body() []byte {
 	return b
 }
 
-// target is the believed leader's log, or anybody's.
+// target returns the presumed leader's log, or a random one.
 func (c *simClient) target() *Log {
 	if n := c.w.node(c.leader); n != nil && c.rng.Float64() < 0.95 {
 		if l, _ := n.running(); l != nil {
@@ -158,7 +159,7 @@ func (c *simClient) target() *Log {
 	return l
 }
 
-// learn takes the hint of who leads from an error.
+// learn takes the leader hint from an error.
 func (c *simClient) learn(err error) {
 	var hint *NotLeaderError
 	if errors.As(err, &hint) {
@@ -170,7 +171,8 @@ func (c *simClient) learn(err error) {
 	}
 }
 
-// read asks replicas for barriers: when one is granted, that replica has applied all that was applied anywhere before.
+// read calls ReadIndex on replicas. When it succeeds, the replica must have applied everything applied anywhere before
+// the call.
 func (w *simWorld) read(ctx context.Context) {
 	rng := rand.New(rand.NewPCG(w.seed, 99))
 	var group sync.WaitGroup
@@ -191,8 +193,8 @@ func (w *simWorld) read(ctx context.Context) {
 	}
 }
 
-// scanSome reads a few entries while everything goes on. It may be refused, since the replica ends or compacts; what it
-// gets must be what was applied.
+// scanSome reads a few entries while the simulation runs. The read may fail because the replica stops or compacts, but
+// any entries it returns must match the applied ones.
 func (w *simWorld) scanSome(n *simNode, l *Log, from, to Index) {
 	err := l.ScanTo(from, to, func(e *Entry) error {
 		w.compareScanned(n, e)
@@ -216,7 +218,7 @@ func (w *simWorld) readOnce(ctx context.Context, n *simNode, l *Log, patience ti
 	}
 }
 
-// lastWrites writes enough for every replica to compare its state hash, and reads everywhere.
+// lastWrites writes enough for every replica to compare its state hash, and reads on every replica.
 func (w *simWorld) lastWrites() {
 	_, l := w.leader()
 	ctx, cancel := context.WithTimeout(w.ctx, w.profile.patience)

@@ -2,9 +2,9 @@ package raftlog
 
 import "fmt"
 
-// simCounts says how much a simulation has tried.
+// simCounts are the statistics of a simulation.
 type simCounts struct {
-	attempts, stored, notStored, unknown, duplicates int // of clients, and how they were answered
+	attempts, stored, notStored, unknown, duplicates int // client attempts, by outcome
 	entries, terms, reads                            int
 	faults, starts, snapshots, replaced              int
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// simFault is one way to hurt a cluster. It returns quickly; what it does ends by itself or by calm.
+// simFault is one kind of fault. It returns quickly; its effect ends by itself or with calm.
 type simFault struct {
 	name  string
 	often int
 	do    func(w *simWorld, rng *rand.Rand)
 }
 
-// simFaults are all ways; a profile gives each a weight.
+// simFaults lists all faults. A profile gives each a weight.
 var simFaults = []simFault{
 	{"kill", 3, (*simWorld).kill},
 	{"power", 3, (*simWorld).powerOff},
@@ -42,7 +42,7 @@ var simFaults = []simFault{
 	{"rot", 2, (*simWorld).rotDisk},
 }
 
-// hurt does random faults until the profile's time is over.
+// injectFaults injects random faults for the profile's duration.
 func (w *simWorld) hurt() {
 	rng := rand.New(rand.NewPCG(w.seed, 2))
 	end := w.start.Add(w.profile.duration)
@@ -55,7 +55,7 @@ func (w *simWorld) hurt() {
 	}
 }
 
-// victim is a running replica, the leader more often than others.
+// victim picks a running replica, preferring the leader.
 func (w *simWorld) victim(rng *rand.Rand) *simNode {
 	leader, _ := w.leader()
 	if leader != nil && rng.IntN(3) == 0 {
@@ -79,7 +79,7 @@ func (w *simWorld) kill(rng *rand.Rand) {
 	}
 }
 
-// missed has the others notice that a replica's process has ended.
+// reportExit reports to the other replicas that a replica's process has exited.
 func (w *simWorld) missed(gone *simNode) {
 	for _, n := range w.allNodes() {
 		if l, _ := n.running(); l != nil && n != gone {
@@ -88,7 +88,7 @@ func (w *simWorld) missed(gone *simNode) {
 	}
 }
 
-// powerOff takes one machine down. Without sync before an acknowledgement that costs the replica its id.
+// powerOff cuts the power of one machine. In async mode, the replica must then be replaced.
 func (w *simWorld) powerOff(rng *rand.Rand) {
 	n := w.victim(rng)
 	if n == nil || w.profile.options.Flush == FlushAsync && !w.mayLose(1) {
@@ -98,7 +98,7 @@ func (w *simWorld) powerOff(rng *rand.Rand) {
 	w.later(n.start)
 }
 
-// powerOffAll takes all machines down at once; without sync before an acknowledgement, only all processes.
+// powerOffAll cuts the power of all machines at once. In async mode, it only kills all processes.
 func (w *simWorld) powerOffAll(rng *rand.Rand) {
 	for _, n := range w.allNodes() {
 		loss := vfs.ProcessCrash
@@ -106,7 +106,7 @@ func (w *simWorld) powerOffAll(rng *rand.Rand) {
 			loss = w.profile.powerLoss(rng.Uint64())
 		}
 		n.mu.Lock()
-		n.disk.Crash() // all at the same moment, before anybody's crash takes time
+		n.disk.Crash() // all at the same instant, before any crash handling takes time
 		n.mu.Unlock()
 		w.spawn(func() {
 			if n.crash(loss) {
@@ -116,7 +116,7 @@ func (w *simWorld) powerOffAll(rng *rand.Rand) {
 	}
 }
 
-// armCrash makes a crash go off in the middle of one of the next file operations.
+// armCrash schedules a crash in the middle of one of the next file operations.
 func (w *simWorld) armCrash(rng *rand.Rand) {
 	n := w.victim(rng)
 	if n == nil {
@@ -136,7 +136,7 @@ func (w *simWorld) stopOne(rng *rand.Rand) {
 	}
 }
 
-// failOperation makes one of the next file operations fail. The replica has to stop if it was one that counts.
+// failOperation makes one of the next file operations fail. The replica must stop if the operation was essential.
 func (w *simWorld) failOperation(rng *rand.Rand) {
 	n := w.victim(rng)
 	if n == nil || w.profile.options.Flush == FlushAsync {
@@ -147,7 +147,7 @@ func (w *simWorld) failOperation(rng *rand.Rand) {
 	w.event("%s: operation %d of kind %s is to fail", n, rule.Nth, rule.Kind)
 }
 
-// fillDisk leaves a little room on a disk.
+// fillDisk leaves little free space on a disk.
 func (w *simWorld) fillDisk(rng *rand.Rand) {
 	n := w.victim(rng)
 	if n == nil || w.profile.options.Flush == FlushAsync {
@@ -171,7 +171,7 @@ func (n *simNode) excuseFor(err error, f func(disk *vfs.Fault)) {
 	}
 }
 
-// cutFor severs directions between machines for a while.
+// cutFor cuts one-way links between machines for a while.
 func (w *simWorld) cutFor(rng *rand.Rand, what string, cuts []faults.Cut[int]) {
 	length := time.Duration(rng.Int64N(int64(4 * time.Second)))
 	w.event("%s for %v: %v", what, length.Round(time.Millisecond), cuts)
@@ -211,7 +211,7 @@ func (w *simWorld) split(rng *rand.Rand) {
 	w.cutFor(rng, "the network splits", faults.Split(rng, w.hosts()))
 }
 
-// storm makes the network bad for a while.
+// storm degrades the network for a while.
 func (w *simWorld) storm(rng *rand.Rand) {
 	bad := simWeather{
 		loss: rng.Float64() * 0.4, double: rng.Float64() * 0.2, damage: rng.Float64() * 0.02, reorder: rng.IntN(3) > 0,
@@ -267,7 +267,7 @@ func (w *simWorld) campaign(rng *rand.Rand) {
 	}
 }
 
-// falseAlarm has the others believe that a replica's process has ended which is alive.
+// falseAlarm falsely reports to the other replicas that a running replica's process has exited.
 func (w *simWorld) falseAlarm(rng *rand.Rand) {
 	if n := w.victim(rng); n != nil {
 		w.event("%s is taken for gone", n)
@@ -278,12 +278,12 @@ func (w *simWorld) falseAlarm(rng *rand.Rand) {
 func (w *simWorld) checkpoint(rng *rand.Rand) {
 	if n := w.victim(rng); n != nil {
 		if l, _ := n.running(); l != nil {
-			w.spawn(func() { _ = l.Checkpoint() }) // a failure ends the replica, and attend sees it
+			w.spawn(func() { _ = l.Checkpoint() }) // a failure stops the replica, which supervise detects
 		}
 	}
 }
 
-// compact drops old segments everywhere, so that replicas that were away need a snapshot.
+// compact drops old segments everywhere, so that replicas that were down need a snapshot.
 func (w *simWorld) compact(rng *rand.Rand) {
 	for _, n := range w.allNodes() {
 		keep := Index(rng.IntN(60))
@@ -293,7 +293,7 @@ func (w *simWorld) compact(rng *rand.Rand) {
 	}
 }
 
-// skewClock sets a clock wrong, forwards or back, but only those of a minority of the machines.
+// skewClock moves a clock forwards or backwards, on a minority of the machines only.
 func (w *simWorld) skewClock(rng *rand.Rand) {
 	if n := w.victim(rng); n != nil && n.host < (w.profile.voters-1)/2 {
 		skew := time.Duration(rng.Int64N(int64(40*time.Second))) - 20*time.Second
@@ -308,8 +308,8 @@ func (w *simWorld) replaceOne(rng *rand.Rand) {
 	}
 }
 
-// wipeDisks gives machines new disks: their replicas come back with less log than they acknowledged. Under their old
-// ids that is the amnesia that the simulation must notice.
+// wipeDisks gives machines empty disks, so their replicas return without entries that they acknowledged. Under their
+// old ids, that is the amnesia that the simulation must detect.
 func (w *simWorld) wipeDisks(rng *rand.Rand) {
 	count := 1 + rng.IntN((w.profile.voters-1)/2)
 	if !w.profile.amnesia && !w.mayLose(count) {

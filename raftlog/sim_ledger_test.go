@@ -7,26 +7,27 @@ import (
 	"github.com/duolog/duolog/internal/memory"
 )
 
-// simLedger is the all-knowing observer: it hears of every entry that any replica applies, of every answer that a client
-// gets, and of every promise that a replica sends. What contradicts an earlier fact is a violation, there and then.
+// simLedger is the simulation's oracle. It sees every entry that any replica applies, every result that a client gets,
+// and every vote and acknowledgement that a replica sends. Anything that contradicts an earlier fact is reported as a
+// violation immediately.
 type simLedger struct {
 	violated func(text string)
 
 	mu       sync.Mutex
 	entries  map[Index]simEntry
-	stored   map[uint64]Index // attempt → where it is stored
-	effects  map[simKey]Index // command → where it was applied
+	stored   map[uint64]Index // attempt → index at which it is stored
+	effects  map[simKey]Index // command → index at which it was applied
 	attempts map[uint64]*simAttempt
 	serial   uint64 // attempts so far
 	top      Index  // highest entry that any replica has applied
-	acked    Index  // highest place that a client was told
+	acked    Index  // highest index acknowledged to a client
 
 	leaders map[Term]ReplicaID
 	votes   map[simVote]ReplicaID
-	terms   map[ReplicaID]Term // highest term in which a replica has promised something
+	terms   map[ReplicaID]Term // highest term in which each replica has voted or acknowledged
 }
 
-// simEntry is what the first replica that applied an entry found in it.
+// simEntry is an entry as seen by the first replica that applied it.
 type simEntry struct {
 	term   Term
 	time   int64
@@ -39,7 +40,7 @@ type simVote struct {
 	term  Term
 }
 
-// simAnswer is what a client was told.
+// simVerdict is the outcome reported to a client.
 type simAnswer uint8
 
 const (
@@ -55,7 +56,7 @@ type simAttempt struct {
 	answer  simAnswer
 	result  simResult
 	err     error
-	after   Index // highest place that was acknowledged to anybody before this was proposed
+	after   Index // highest index acknowledged to any client before this attempt
 	memory  memory.Block
 }
 
@@ -69,7 +70,7 @@ func newSimLedger(violated func(string)) *simLedger {
 
 func (l *simLedger) violate(format string, args ...any) { l.violated(fmt.Sprintf(format, args...)) }
 
-// propose notes an attempt before it is made.
+// propose records an attempt before it is made.
 func (l *simLedger) propose(k simKey) *simAttempt {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +80,7 @@ func (l *simLedger) propose(k simKey) *simAttempt {
 	return a
 }
 
-// answer notes what an attempt's ticket said.
+// recordVerdict records the outcome of an attempt's ticket.
 func (l *simLedger) answer(a *simAttempt, answer simAnswer, result simResult, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +91,8 @@ func (l *simLedger) answer(a *simAttempt, answer simAnswer, result simResult, er
 	l.checkAnswer(a)
 }
 
-// checkAnswer holds an answer against what is known by now; the end of the simulation does it again. It needs mu.
+// checkVerdict checks an attempt's outcome against the facts known so far; it runs again at the end of the simulation.
+// The caller must hold mu.
 func (l *simLedger) checkAnswer(a *simAttempt) {
 	at, stored := l.stored[a.command.attempt]
 	switch a.answer {
@@ -112,7 +114,7 @@ func (l *simLedger) checkAnswer(a *simAttempt) {
 	}
 }
 
-// applied notes an entry that a replica has applied. Every replica, in each of its lives, must find the same.
+// applied records an entry that a replica has applied. Every replica must see the same entry, across restarts too.
 func (l *simLedger) applied(by ReplicaID, e *Entry, outcomes []simOutcome) {
 	found := simEntry{term: e.Term, time: e.Time, digest: entryDigest(e), by: by}
 	l.mu.Lock()
@@ -132,7 +134,7 @@ func (l *simLedger) applied(by ReplicaID, e *Entry, outcomes []simOutcome) {
 	}
 }
 
-// enter notes a command of an entry that is applied for the first time anywhere. It needs mu.
+// enter records a command of an entry that is applied for the first time on any replica. The caller must hold mu.
 func (l *simLedger) enter(index Index, o simOutcome) {
 	if o.err != nil {
 		l.violate("entry %d holds a command that nobody proposed: %v", index, o.err)
@@ -155,7 +157,7 @@ func (l *simLedger) enter(index Index, o simOutcome) {
 	l.effects[c.simKey] = index
 }
 
-// entryDigest covers the commands of an entry.
+// entryDigest hashes the commands of an entry.
 func entryDigest(e *Entry) uint64 {
 	h := uint64(len(e.Commands))
 	for i := range e.Commands {
@@ -165,7 +167,7 @@ func entryDigest(e *Entry) uint64 {
 	return h
 }
 
-// leads notes that a replica sent what only the leader of a term may.
+// leads records that a replica sent a message that only the leader of a term may send.
 func (l *simLedger) leads(id ReplicaID, term Term) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -175,14 +177,14 @@ func (l *simLedger) leads(id ReplicaID, term Term) {
 	l.leaders[term] = id
 }
 
-// promises notes a message that a replica may only send once its term is durable.
+// promises records a message that a replica may send only once its term is durable.
 func (l *simLedger) promises(id ReplicaID, term Term) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.terms[id] = max(l.terms[id], term)
 }
 
-// votes notes a vote that has left its voter.
+// vote records a vote that has been sent.
 func (l *simLedger) vote(voter ReplicaID, term Term, candidate ReplicaID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,7 +195,7 @@ func (l *simLedger) vote(voter ReplicaID, term Term, candidate ReplicaID) {
 	l.votes[v] = candidate
 }
 
-// reopened holds the hard state with which a replica comes back against what it has promised.
+// reopened checks the hard state of a restarted replica against the messages that it sent earlier.
 func (l *simLedger) reopened(id ReplicaID, term Term, vote ReplicaID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,7 +207,7 @@ func (l *simLedger) reopened(id ReplicaID, term Term, vote ReplicaID) {
 	}
 }
 
-// forget drops a replica's promises, so that what follows from breaking them must be noticed.
+// forget drops a replica's recorded promises, so that the consequences of breaking them must be detected instead.
 func (l *simLedger) forget(id ReplicaID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -217,14 +219,14 @@ func (l *simLedger) forget(id ReplicaID) {
 	}
 }
 
-// barrier is what a read that begins now must see: everything that was applied, and so committed, anywhere.
+// barrier returns the index that a read starting now must see: the highest applied, and thus committed, on any replica.
 func (l *simLedger) barrier() Index {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.top
 }
 
-// settle checks every answer again when all replicas have applied everything.
+// recheck checks every outcome again once all replicas have applied everything.
 func (l *simLedger) settle() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

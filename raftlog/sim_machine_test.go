@@ -11,14 +11,14 @@ import (
 	"sync"
 )
 
-// The machine of the simulation numbers the commands that it applies. A client names each command by (client, sequence)
-// and may propose it several times; the machine applies it once and answers a repetition with the first result. Every
-// Propose is an attempt with a number of its own, so that the oracles can tell apart what was stored.
+// The simulation's state machine numbers the commands that it applies. A client identifies each command by (client,
+// sequence) and may propose it several times; the machine applies it once and returns the first result for duplicates.
+// Every Propose is an attempt with its own number, so that the oracles can tell which attempts were stored.
 
 // simKind is the machine's only command.
 const simKind = 1
 
-// simKey names a client's command.
+// simKey identifies a client's command.
 type simKey struct{ client, sequence uint64 }
 
 // simCommand is a command without its body.
@@ -41,25 +41,25 @@ func decodeSimCommand(a *Applied) (simCommand, error) {
 	return simCommand{simKey{be.Uint64(a.Head), be.Uint64(a.Head[8:])}, be.Uint64(a.Head[16:])}, nil
 }
 
-// simResult is what a command is answered.
+// simResult is the result of a command.
 type simResult struct {
-	At        Index  // where this attempt is stored
-	First     Index  // where the attempt is stored that was applied
-	Number    uint64 // unique and rising over all commands that were applied
+	At        Index  // index of this attempt
+	First     Index  // index of the attempt that was applied
+	Number    uint64 // unique and increasing across all applied commands
 	Duplicate bool
 }
 
 const (
-	simSessionWindow = 256 // sequences that a session remembers; clients never have more under way
-	simKeepNumbers   = 128 // newest commands that the state contains one by one
+	simSessionWindow = 256 // sequences that a session remembers; clients never have more in flight
+	simKeepNumbers   = 128 // number of recent commands stored individually in the state
 )
 
-// simMachine is one replica's state. Apply, Freeze and Restore are called by the log alone; mu lets the oracles look.
+// simMachine is one replica's state. Only the log calls Apply, Freeze and Restore; mu lets the oracles read the state.
 type simMachine struct {
 	ledger  *simLedger
 	replica ReplicaID
 	noDedup bool
-	diverge func(e *Entry) bool // makes this replica compute something else
+	diverge func(e *Entry) bool // makes this replica compute a different state
 
 	mu       sync.Mutex
 	applied  Index
@@ -103,7 +103,7 @@ func (m *simMachine) Apply(e *Entry, results []any) {
 	m.ledger.applied(m.replica, e, outcomes)
 }
 
-// simOutcome is what became of one command, for the ledger.
+// simOutcome is the outcome of one command, for the ledger.
 type simOutcome struct {
 	command simCommand
 	digest  uint64
@@ -131,7 +131,7 @@ func (m *simMachine) applyCommand(e *Entry, a *Applied) simOutcome {
 	return out
 }
 
-// remember enters a command that is applied, and drops what lies too far back.
+// remember records an applied command and drops entries outside the window.
 func (m *simMachine) remember(s *simSession, c simCommand, out simOutcome) {
 	s.results[c.sequence] = out.result
 	m.change(sessionKey(c.simKey), encodeResult(out.result))
@@ -172,7 +172,7 @@ func (m *simMachine) Freeze() Frozen {
 	return m.frozen
 }
 
-// simFrozen owns a map of changes that nobody writes to any more. The values never change.
+// simFrozen owns a map of changes that is no longer written to. Its values are immutable.
 type simFrozen struct {
 	m       *simMachine
 	changes map[string][]byte
@@ -191,7 +191,7 @@ func (f *simFrozen) Release(published bool) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	if f.m.frozen != f {
-		return // a snapshot has replaced the state meanwhile
+		return // a snapshot has since replaced the state
 	}
 	f.m.frozen = nil
 	if published {
@@ -298,7 +298,7 @@ func sessionKey(k simKey) string {
 
 func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64([]byte{'n'}, n)) }
 
-// mix folds values into one number; equal inputs give equal outputs, and that is all it is good for.
+// mix hashes values deterministically into one number. It has no other guarantees.
 func mix(values ...uint64) uint64 {
 	h := uint64(0x9e3779b97f4a7c15)
 	for _, v := range values {

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Whoever runs a cluster replaces replicas that lost log: each comes back under an id that was never used, as a learner,
-// and is promoted when it has caught up. One replica at a time.
+// Like an operator, the simulation replaces replicas that lost entries, one at a time. Each returns as a learner under
+// a new id and is promoted when it has caught up.
 
-// mayLose says whether count more replicas may lose their log: the others must still hold everything, which they do as
-// long as fewer than a majority are lost, and all earlier ones must have been replaced.
+// mayLose reports whether count more replicas may lose their log. The others must still hold every entry, which is true
+// while fewer than a majority are lost. All earlier losses must have been replaced.
 func (w *simWorld) mayLose(count int) bool {
 	w.mu.Lock()
 	busy := len(w.repairs) + w.repairing
@@ -23,7 +23,7 @@ func (w *simWorld) mayLose(count int) bool {
 	return busy == 0 && count <= (w.profile.voters-1)/2
 }
 
-// repair has a replica replaced.
+// repair queues a replica for replacement.
 func (w *simWorld) repair(n *simNode) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -53,12 +53,12 @@ func (w *simWorld) repairLoop() {
 	}
 }
 
-// replace takes a replica out and a new one in, in either order.
+// replace removes a replica and adds a new one, in either order.
 func (w *simWorld) replace(old *simNode, rng *simRandom) {
 	next := w.newNode(old.host, nil)
 	w.event("%s is replaced by %s", old, next)
 	steps := []func() bool{func() bool { return w.join(next, rng) }, func() bool { return w.expel(old) }}
-	if rng.chance(0.5) || old.rotten.Load() { // a leader with a bad disk cannot give a snapshot
+	if rng.chance(0.5) || old.rotten.Load() { // a leader with a corrupt disk cannot send a snapshot
 		slices.Reverse(steps)
 	}
 	for _, step := range steps {
@@ -70,13 +70,13 @@ func (w *simWorld) replace(old *simNode, rng *simRandom) {
 	w.event("%s has replaced %s", next, old)
 }
 
-// expel removes a replica and retires its machine's part.
+// expel removes a replica from the membership and shuts it down.
 func (w *simWorld) expel(old *simNode) bool {
 	gone := func(s Status) bool { return !slices.Contains(s.Voters, old.id) && !slices.Contains(s.Learners, old.id) }
 	if !w.untilMembers(gone, func(ctx context.Context, l *Log) error { return l.Remove(ctx, old.id) }) {
 		return false
 	}
-	w.sleep(w.random.between(0, time.Second)) // it may live on for a while without knowing
+	w.sleep(w.random.between(0, time.Second)) // it may keep running for a while, unaware of its removal
 	old.retire()
 	return true
 }
@@ -106,7 +106,7 @@ func (w *simWorld) join(next *simNode, rng *simRandom) bool {
 	return w.untilMembers(voter, func(ctx context.Context, l *Log) error { return l.Promote(ctx, next.id) })
 }
 
-// untilMembers asks leaders for a change until one shows it as applied.
+// untilMembers retries a membership change until a leader shows it as applied.
 func (w *simWorld) untilMembers(done func(Status) bool, change func(context.Context, *Log) error) bool {
 	for w.ctx.Err() == nil {
 		leader, l := w.leader()

@@ -14,19 +14,19 @@ import (
 	"github.com/duolog/duolog/internal/memory"
 )
 
-// simNetwork carries messages between replicas. Each direction of each pair is a link of its own, with its own random
-// numbers, so that one link's fate does not depend on what happens on others. Messages are lost, delayed, doubled and
-// damaged as the weather says; without reordering a link is a queue.
+// simNetwork carries messages between replicas. Each direction of each pair is a separate link with its own random
+// source, so that links are independent. Messages are lost, delayed, duplicated and corrupted according to
+// simConditions. Without reordering, a link is FIFO.
 type simNetwork struct {
 	w *simWorld
 
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the fields below
 	links   map[simLinkKey]*simLink
-	cut     map[[2]int]int // machines from → to that cannot talk, counted: cuts overlap
+	cut     map[[2]int]int // from → to machine pairs that are cut; counted, because cuts overlap
 	weather simWeather
-	whole   bool // cuts do not count any more
+	whole   bool // cuts are ignored
 	sent    int
-	seen    func(frame []byte, where *memory.Block) // if not nil, is shown what arrives
+	seen    func(frame []byte, where *memory.Block) // if not nil, called for each delivered frame
 }
 
 type simLinkKey struct{ from, to ReplicaID }
@@ -34,10 +34,10 @@ type simLinkKey struct{ from, to ReplicaID }
 // simLink is one direction between two replicas.
 type simLink struct {
 	rng  *rand.Rand
-	last time.Time // when the newest message arrives
+	last time.Time // arrival time of the newest message
 }
 
-// simWeather is how the network behaves now.
+// simConditions are the current network conditions.
 type simWeather struct {
 	loss, double, damage float64 // probabilities
 	minDelay, maxDelay   time.Duration
@@ -82,7 +82,7 @@ func (n *simNetwork) calm() {
 	n.whole = true
 }
 
-// link needs mu.
+// link returns the link between two replicas. The caller must hold mu.
 func (n *simNetwork) link(from, to ReplicaID) *simLink {
 	key := simLinkKey{from, to}
 	l := n.links[key]
@@ -93,7 +93,7 @@ func (n *simNetwork) link(from, to ReplicaID) *simLink {
 	return l
 }
 
-// route decides when copies of a message arrive, and where one of them is damaged (-1: nowhere).
+// route returns the delays of a message's copies, and the bit to flip in one of them (-1 for none).
 func (n *simNetwork) route(from, to ReplicaID, size int) (delays []time.Duration, flip int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -124,7 +124,7 @@ func (n *simNetwork) route(from, to ReplicaID, size int) (delays []time.Duration
 	return delays, flip
 }
 
-// simPort is the Transport of one life of a replica.
+// simPort is the Transport of one run of a replica.
 type simPort struct {
 	node *simNode
 	life int
@@ -154,7 +154,7 @@ func (p *simPort) Send(to ReplicaID, m Message) {
 			frame[flip/8] ^= 1 << (flip % 8)
 		}
 		time.AfterFunc(delay, func() {
-			if !bytes.Equal(slices.Concat(m.Buffers()...), b) { // a transport may look at them as late as this
+			if !bytes.Equal(slices.Concat(m.Buffers()...), b) { // a transport may read the buffers this late
 				p.node.w.violate("a message of %s changed on its way", p.node)
 			}
 			if underWay.Add(-1) == 0 {
@@ -166,7 +166,7 @@ func (p *simPort) Send(to ReplicaID, m Message) {
 	}
 }
 
-// watch tells the ledger what a message promises. Requests may leave before the term is durable; answers may not.
+// watch reports a message's promises to the ledger. Requests may be sent before the term is durable; responses may not.
 func (p *simPort) watch(b []byte) {
 	in, err := decodeMessage(b)
 	if err != nil {
@@ -188,7 +188,7 @@ func (p *simPort) watch(b []byte) {
 	}
 }
 
-// deliver hands a frame to whoever is there now.
+// deliver passes a frame to the target replica, if it is running.
 func (n *simNetwork) deliver(from *simNode, to ReplicaID, frame []byte, where *memory.Block, damaged bool) {
 	target := n.w.node(to)
 	if target == nil || n.severed(from.host, target.host) {
@@ -209,7 +209,7 @@ func (n *simNetwork) deliver(from *simNode, to ReplicaID, frame []byte, where *m
 	}
 }
 
-var errSimUnreachable = errors.New("the simulated network does not reach that machine")
+var errSimUnreachable = errors.New("machine is unreachable in the simulated network")
 
 // FetchFile reads a snapshot's file from a peer; it takes a round trip.
 func (p *simPort) FetchFile(from ReplicaID, file string, off int64, buf []byte) (int, error) {
@@ -229,11 +229,11 @@ func (p *simPort) FetchFile(from ReplicaID, file string, off int64, buf []byte) 
 		return 0, errSimUnreachable
 	}
 	if off%3 == 0 && len(buf) > 1 {
-		buf = buf[:len(buf)/2] // a short read is no end of file
+		buf = buf[:len(buf)/2] // a short read is not end of file
 	}
 	got, err := l.ReadSnapshotFile(file, off, buf)
 	if flip >= 0 && flip/8 < got {
-		buf[flip/8] ^= 1 << (flip % 8) // the receiver must find out by itself
+		buf[flip/8] ^= 1 << (flip % 8) // the receiver must detect this
 	}
 	return got, err
 }

@@ -11,41 +11,41 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// simNode is one replica on one machine: its disk, and the log while it runs. Its life ends with a crash or a stop and
-// the next one begins with a start; the disk goes on, short of what the crash took.
+// simNode is one replica on one machine: its disk, and its log while it runs. A run (life) lasts from a start to a
+// crash or stop. The disk persists across runs, minus the data lost in a crash.
 type simNode struct {
 	w    *simWorld
 	id   ReplicaID
-	host int         // the machine; a replica that is replaced leaves it to the next one
-	boot []ReplicaID // first voters; none for a replica that joins later
+	host int         // the machine; a replacement replica inherits it
+	boot []ReplicaID // initial voters; none for a replica that joins later
 
-	turn chan struct{} // capacity 1, holds one token: who has it may start, stop and crash. A channel, because it is held while virtual time passes
-	slow atomic.Int64  // how long a write and a sync take, ns
-	skew atomic.Int64  // what its clock is ahead of the true time, ns
+	turn chan struct{} // lock for start, stop and crash; a channel, because it is held while virtual time passes
+	slow atomic.Int64  // duration of a write or sync, in ns
+	skew atomic.Int64  // offset of its clock from true time, in ns
 
-	apart  atomic.Pointer[simLedger] // who judges a replica that is fed nonsense; nil: the ledger of all
-	doomed atomic.Bool               // its machine went down with unsynced acknowledgements: the id is used up
-	rotten atomic.Bool               // a bit of its disk has flipped: it may fail, and must not serve what is wrong
-	queued bool                      // is to be replaced, or was; guarded by simWorld.mu
-	chance *simRandom                // for what happens to this replica alone
+	apart  atomic.Pointer[simLedger] // separate ledger for a replica that is fed nonsense; nil for the shared one
+	doomed atomic.Bool               // its machine crashed with unsynced acknowledgements, so the id cannot be used again
+	rotten atomic.Bool               // a bit on its disk has flipped: it may fail, but must not serve wrong data
+	queued bool                      // queued for replacement, or replaced; guarded by simWorld.mu
+	chance *simRandom                // random source for this replica's own events
 
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the fields below
 	disk    *vfs.Fault
 	boots   int
 	life    int
 	log     *Log // nil while down
 	machine *simMachine
 	state   simNodeState
-	excuse  error // a failure that was injected, and that may end this life
-	floor   Index // what the next life must know to be committed
+	excuse  error // an injected failure that may end this run
+	floor   Index // index that the next run must know to be committed
 }
 
 type simNodeState uint8
 
 const (
-	simDown    simNodeState = iota // comes back
+	simDown    simNodeState = iota // will restart
 	simRunning                     //
-	simLost                        // lost what it acknowledged: must be replaced
+	simLost                        // lost acknowledged entries; must be replaced
 	simGone                        // replaced
 )
 
@@ -59,7 +59,7 @@ func newSimNode(w *simWorld, id ReplicaID, host int, boot []ReplicaID) *simNode 
 	return n
 }
 
-// running returns the log and the machine, nil while the node is down.
+// running returns the log and the state machine, or nil while the node is down.
 func (n *simNode) running() (*Log, *simMachine) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -84,7 +84,7 @@ func (n *simNode) set(s simNodeState) {
 	n.state = s
 }
 
-// judge is the ledger that this replica is held to.
+// ledger returns the ledger that checks this replica.
 func (n *simNode) judge() *simLedger {
 	if own := n.apart.Load(); own != nil {
 		return own
@@ -94,7 +94,7 @@ func (n *simNode) judge() *simLedger {
 
 func (n *simNode) now() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) }
 
-// hook makes the disk slow. What waits for it waits in channels: see segment.fileLock.
+// hook makes the disk slow. Goroutines that wait for it block on channels; see segment.fileLock.
 func (n *simNode) hook(op vfs.Op) {
 	d := time.Duration(n.slow.Load())
 	switch {
@@ -106,7 +106,8 @@ func (n *simNode) hook(op vfs.Op) {
 	}
 }
 
-// start opens the log. A crash that was armed may end it at once; a disk that lost something makes the node a lost one.
+// start opens the log. A scheduled crash may stop it immediately. If the disk has lost entries, the node is marked as
+// lost.
 func (n *simNode) start() {
 	<-n.turn
 	defer func() { n.turn <- struct{}{} }()
@@ -120,13 +121,13 @@ func (n *simNode) start() {
 	n.mu.Unlock()
 	disk.BeforeOp(n.hook)
 	if !n.w.calmed.Load() && n.chance.chance(0.15) {
-		disk.CrashAt(vfs.Before(disk.Count(vfs.AnyKind) + int(n.chance.uint64()%40))) // recovery, or soon after it
+		disk.CrashAt(vfs.Before(disk.Count(vfs.AnyKind) + int(n.chance.uint64()%40))) // during recovery, or soon after
 	}
 	machine := newSimMachine(n.w.ledger, n.id)
 	machine.noDedup = n.w.profile.noDedup
 	l, err := prepare(n.config(disk, machine, life))
 	if errors.Is(err, ErrUnclean) {
-		_, err = prepare(n.config(disk, machine, life)) // asking twice must not help
+		_, err = prepare(n.config(disk, machine, life)) // a second attempt must fail too
 	}
 	switch unclean := errors.Is(err, ErrUnclean); {
 	case err == nil && n.doomed.Load():
@@ -156,7 +157,7 @@ func (n *simNode) config(disk *vfs.Fault, machine *simMachine, life int) Config 
 	}
 }
 
-// live begins a life.
+// beginRun registers a newly opened log.
 func (n *simNode) live(l *Log, machine *simMachine, life int) {
 	hard := l.seg().Hard()
 	n.w.event("%s starts: term %d, commit %d, entries %d to %d, checkpoint %d",
@@ -174,8 +175,7 @@ func (n *simNode) live(l *Log, machine *simMachine, life int) {
 	n.w.spawn(func() { n.attend(l, life) })
 }
 
-// attend waits for the end of a life that nobody has asked for: an armed crash that went off, an injected failure, or
-// what must not be.
+// supervise waits for an unrequested stop of the log: a scheduled crash, an injected failure, or a bug.
 func (n *simNode) attend(l *Log, life int) {
 	n.mu.Lock()
 	disk := n.disk
@@ -210,7 +210,7 @@ func (n *simNode) attend(l *Log, life int) {
 	n.w.later(n.start)
 }
 
-// crash ends a life at once; loss is what the disk forgets. It says whether there was a life to end.
+// crash stops the node immediately; loss selects the data that the disk loses. It reports whether the node was running.
 func (n *simNode) crash(loss vfs.Loss) bool {
 	return n.die(simDown, func() {
 		n.w.event("%s crashes: %s", n, loss)
@@ -218,7 +218,7 @@ func (n *simNode) crash(loss vfs.Loss) bool {
 	})
 }
 
-// wipe ends a life and takes the disk away.
+// wipe stops the node and discards its disk.
 func (n *simNode) wipe(then simNodeState) bool {
 	return n.die(then, func() {
 		n.w.event("%s gets a new disk", n)
@@ -243,10 +243,10 @@ func (n *simNode) die(then simNodeState, f func()) bool {
 	return true
 }
 
-// stop ends a life in order.
+// stop shuts the node down cleanly.
 func (n *simNode) stop() { n.stopAs(simDown) }
 
-// retire ends a node for good.
+// retire shuts the node down permanently.
 func (n *simNode) retire() { n.stopAs(simGone) }
 
 func (n *simNode) stopAs(then simNodeState) {
@@ -275,7 +275,7 @@ func (n *simNode) stopAs(then simNodeState) {
 	n.disk.SetCapacity(1 << 40)
 }
 
-// leave takes the log away from everybody else; nil if it does not run.
+// leave detaches and returns the log, or nil if it is not running.
 func (n *simNode) leave(then simNodeState) *Log {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -288,7 +288,7 @@ func (n *simNode) leave(then simNodeState) *Log {
 	return l
 }
 
-// reboot replaces the disk by what the loss leaves. Only a process crash keeps the machine's boot.
+// reboot replaces the disk with the data that survives the loss. Only a process crash keeps the boot id.
 func (n *simNode) reboot(loss vfs.Loss) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -299,7 +299,7 @@ func (n *simNode) reboot(loss vfs.Loss) {
 	}
 }
 
-// calm ends what was done to the machine.
+// calm clears the faults injected into the machine.
 func (n *simNode) calm() {
 	n.slow.Store(0)
 	n.skew.Store(0)

@@ -10,22 +10,22 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// simProfile is what a seed decides about a simulation before it begins.
+// simProfile holds the parameters of a simulation, derived from its seed.
 type simProfile struct {
 	voters   int
 	options  Options
 	weather  simWeather
-	diskTime time.Duration // of a sync, while no fault makes it slow
-	duration time.Duration // of the faults
-	pace     time.Duration // two faults lie at most this far apart
-	downtime time.Duration // at most, before a crashed replica starts again
-	patience time.Duration // for agreement when the faults have ended
+	diskTime time.Duration // duration of a sync without faults
+	duration time.Duration // duration of the fault phase
+	pace     time.Duration // maximum time between two faults
+	downtime time.Duration // maximum time before a crashed replica restarts
+	patience time.Duration // time allowed for convergence after the faults
 	clients  int
-	window   int            // commands that a client has under way
-	think    time.Duration  // at most, between two batches of a client
-	body     int            // bytes of a common command, at most
+	window   int            // commands in flight per client
+	think    time.Duration  // maximum pause between a client's batches
+	body     int            // maximum size of an ordinary command
 	weights  faults.Weights // of simFaults
-	losses   []vfs.Loss     // what machines that go down may forget; none: everything is possible
+	losses   []vfs.Loss     // allowed kinds of data loss in a machine crash; empty allows all
 	logLevel slog.Level
 
 	// Deliberate faults. A simulation with one of them must fail.
@@ -76,7 +76,7 @@ func (p *simProfile) withDefaults() *simProfile {
 	return p
 }
 
-// only makes some faults happen and no others.
+// only enables the named faults and disables all others.
 func (p *simProfile) only(names ...string) {
 	for i, f := range simFaults {
 		p.weights[i] = 0
@@ -95,7 +95,7 @@ func (p *simProfile) String() string {
 		p.options.HashInterval, p.clients, p.window, p.weather, p.duration, p.pace)
 }
 
-// powerLoss is what a machine may forget when it goes down.
+// powerLoss picks the data loss of a machine crash.
 func (p *simProfile) powerLoss(random uint64) vfs.Loss {
 	all := p.losses
 	if all == nil {
@@ -104,8 +104,8 @@ func (p *simProfile) powerLoss(random uint64) vfs.Loss {
 	return all[random%uint64(len(all))]
 }
 
-// loss is a crash that nobody has planned. Where acknowledged means synced it may be of any kind; else the replica's id
-// would be used up, which only the faults that ask mayLose are allowed to do.
+// loss picks the data loss of an unplanned crash. In sync mode it may be of any kind. In async mode a machine crash
+// would force the replica's replacement, which only faults that check mayLose may do.
 func (p *simProfile) loss(random uint64) vfs.Loss {
 	if p.options.Flush == FlushAsync || random%3 == 0 {
 		return vfs.ProcessCrash
@@ -113,6 +113,6 @@ func (p *simProfile) loss(random uint64) vfs.Loss {
 	return p.powerLoss(random / 3)
 }
 
-// failureLoss is what a restart after a failed write or sync leaves. Where it is the process alone that starts again, the
-// system still shows pages that it has given up writing.
+// failureLoss picks the data loss of a restart after a failed write or sync. If only the process restarts, the kernel
+// still shows pages that it failed to write.
 func (p *simProfile) failureLoss(random uint64) vfs.Loss { return p.powerLoss(random) }

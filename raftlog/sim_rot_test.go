@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// rotDisk flips a bit in what a replica had written long before, while it is down. It may fail at its start, or when it
-// comes to read that, or never; it must not serve what is wrong. Then it is replaced, like one that lost log.
+// rotDisk flips a bit in old data of a stopped replica. The replica may fail at startup, when it reads the data, or
+// never, but it must not serve wrong data. It is then replaced like a replica that lost entries.
 func (w *simWorld) rotDisk(rng *rand.Rand) {
 	n := w.victim(rng)
 	if n == nil || !w.mayLose(1) {
@@ -35,15 +35,15 @@ func (w *simWorld) rotDisk(rng *rand.Rand) {
 	w.later(n.start)
 }
 
-// oldFiles are the files of a replica but its newest segments: where nothing vouches for the bytes yet, a flipped bit is
-// a torn write.
+// oldFiles lists a replica's files except its newest segments, where a flipped bit is indistinguishable from a torn
+// write.
 func (n *simNode) oldFiles() (files []string) {
 	dir := fmt.Sprintf("replica-%d", n.id)
 	files = append(files, path.Join(dir, currentFile))
 	generations, _ := n.disk.List(dir)
 	for _, generation := range generations {
 		for _, sub := range []string{"log", "ckpt"} {
-			names, _ := n.disk.List(path.Join(dir, generation, sub)) // none for a file
+			names, _ := n.disk.List(path.Join(dir, generation, sub)) // empty for a regular file
 			slices.SortFunc(names, func(a, b string) int { return cmp.Compare(segmentSequence(a), segmentSequence(b)) })
 			for i, name := range names {
 				if i < len(names)-1 || sub == "ckpt" {
@@ -55,7 +55,7 @@ func (n *simNode) oldFiles() (files []string) {
 	return files
 }
 
-// segmentSequence is the part of a segment's name that rises with its age; other files come first.
+// segmentSequence returns the sequence part of a segment's name, for sorting by creation. Other files sort first.
 func segmentSequence(name string) string {
 	_, sequence, ok := strings.Cut(strings.TrimSuffix(name, ".log"), "-")
 	if !ok || !strings.HasSuffix(name, ".log") {
@@ -64,7 +64,7 @@ func segmentSequence(name string) string {
 	return sequence
 }
 
-// repairRotten has all replaced whose disks are known to be bad, when the faults are over.
+// replaceCorrupt replaces all replicas with corrupt disks once the fault phase is over.
 func (w *simWorld) repairRotten() {
 	for _, n := range w.allNodes() {
 		if n.rotten.Load() {

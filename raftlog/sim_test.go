@@ -15,12 +15,12 @@ import (
 )
 
 var (
-	simSeeds = flag.Int("sim.seeds", 6, "how many seeds TestSim runs")
-	simSeed  = flag.Uint64("sim.seed", 0, "the only seed that TestSim runs; 0: the first -sim.seeds")
+	simSeeds = flag.Int("sim.seeds", 6, "number of seeds that TestSim runs")
+	simSeed  = flag.Uint64("sim.seed", 0, "run only this seed; 0 runs the first -sim.seeds seeds")
 	simTrace = flag.Bool("sim.trace", false, "print every event of a simulation")
 )
 
-// TestSim runs whole clusters through random faults. Each seed says how to run it again when it fails.
+// TestSim runs whole clusters through random faults. A failing seed prints the command to reproduce it.
 func TestSim(t *testing.T) {
 	from, to := uint64(1), uint64(*simSeeds)
 	if *simSeed != 0 {
@@ -46,8 +46,8 @@ func TestSim(t *testing.T) {
 	t.Logf("in all: %s", total)
 }
 
-// simulate runs one simulation on virtual time. The bubble's one processor and a seeded source for the library's election
-// time-outs make it repeat as far as it can (see simWorld).
+// simulate runs one simulation on virtual time. A single processor and a seeded source for the raft library's election
+// timeouts make it as deterministic as possible (see simWorld).
 func simulate(t *testing.T, seed uint64, profile *simProfile) (report simReport) {
 	cryptotest.SetGlobalRandom(t, seed)
 	var echo func(string)
@@ -65,14 +65,14 @@ func (r *simReport) log(t *testing.T, p *simProfile) {
 		strings.Join(r.lines, "\n"))
 }
 
-// story is what was violated and the events before it.
+// trace returns the violations and the events that preceded them.
 func (r *simReport) story() string {
 	const tail = 150
 	events := r.events[max(0, len(r.events)-tail):]
 	return strings.Join(events, "\n") + "\n\nviolated:\n" + strings.Join(r.violations[:min(len(r.violations), 20)], "\n")
 }
 
-// simNotice runs seeds with a deliberate breakage until one simulation fails, and says how many it took.
+// simDetect runs seeds with an injected bug until one simulation fails, and logs how many it took.
 func simNotice(t *testing.T, breakIt func(*simProfile)) {
 	const seeds = 60
 	for seed := uint64(1); seed <= seeds; seed++ {
@@ -107,8 +107,9 @@ func TestSimNoticesForgottenVote(t *testing.T) {
 	})
 }
 
-// TestSimNoticesAmnesiac lets a replica with a new disk come back under its old id: once as it is, where it finds out by
-// itself, and once without that guard, where entries get lost or the library finds its log too short.
+// TestSimDetectsAmnesia lets a replica with an empty disk rejoin under its old id: once with the guard, so that the
+// replica detects the loss itself, and once without, so that entries are lost or the raft library finds the log too
+// short.
 func TestSimNoticesAmnesiac(t *testing.T) {
 	for _, guarded := range []bool{true, false} {
 		simNotice(t, func(p *simProfile) {

@@ -14,19 +14,19 @@ import (
 	"time"
 )
 
-// simWorld is one simulation: the replicas, their network, the clients, and whoever hurts them. It lives in one synctest
-// bubble, so its time is virtual.
+// simWorld is one simulation: the replicas, their network, the clients and the fault injector. It runs in one synctest
+// bubble, on virtual time.
 //
-// What repeats for a seed: the profile, the order and kind of faults, each link's weather, each client's plans, what a
-// crash keeps, the library's election time-outs. What does not: which of two goroutines that can run at the same virtual
-// moment runs first, and which case a select takes when several are ready. A seed therefore gives the same kind of
-// history, nearly always the same one, but a failure may need several runs of its seed to come back.
+// A seed determines the profile, the order and kind of faults, each link's conditions, each client's workload, the data
+// that survives a crash, and the raft library's election timeouts. It does not determine which of two runnable
+// goroutines runs first at the same virtual instant, or which ready case a select takes. A seed therefore nearly always
+// gives the same history, but reproducing a failure may take several runs.
 type simWorld struct {
 	seed    uint64
 	profile *simProfile
 	ledger  *simLedger
 	net     *simNetwork
-	random  *simRandom // for who restarts when; the others have their own
+	random  *simRandom // for restart timing; other components have their own sources
 	start   time.Time
 
 	calmed atomic.Bool // no more faults
@@ -35,17 +35,17 @@ type simWorld struct {
 	faults                             int
 	reads, snapshots, starts, replaced atomic.Int64
 
-	ctx   context.Context // ends when the simulation is over, or has failed
+	ctx   context.Context // canceled when the simulation ends or fails
 	stop  context.CancelFunc
-	over  chan struct{}  // closed when no replica runs any more
+	over  chan struct{}  // closed when all replicas have stopped
 	tasks sync.WaitGroup // everything that spawn started
 
-	mu         sync.Mutex // guards all below
+	mu         sync.Mutex // guards the fields below
 	nodes      map[ReplicaID]*simNode
-	next       ReplicaID // id of the next replica; ids are never used again
+	next       ReplicaID // id of the next replica; ids are never reused
 	repairs    []*simNode
 	repairing  int
-	pending    int // restarts that are due
+	pending    int // scheduled restarts
 	violations []string
 	events     []string
 	echo       func(string)
@@ -62,17 +62,17 @@ func newSimWorld(seed uint64, profile *simProfile, echo func(string)) *simWorld 
 	return w
 }
 
-// simReport is what a simulation leaves behind.
+// simReport is the result of a simulation.
 type simReport struct {
 	violations []string
 	events     []string
 	counts     simCounts
-	lines      []string      // one for each replica at the end
+	lines      []string      // final state of each replica
 	elapsed    time.Duration // virtual
 	wall       time.Duration
 }
 
-// run is the whole life of a simulation.
+// run runs the simulation from start to finish.
 func (w *simWorld) run() simReport {
 	w.bootstrap()
 	clients := w.startClients()
@@ -102,7 +102,7 @@ func (w *simWorld) end() {
 	for _, n := range w.allNodes() {
 		n.stop()
 	}
-	synctest.Wait() // whoever was answered has noted it
+	synctest.Wait() // until all outcomes are recorded
 	close(w.over)
 	w.tasks.Wait()
 }
@@ -120,7 +120,7 @@ func (w *simWorld) bootstrap() {
 	}
 }
 
-// newNode makes a replica under an id that was never used.
+// newNode creates a replica with a new id.
 func (w *simWorld) newNode(host int, boot []ReplicaID) *simNode {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -150,7 +150,7 @@ func (w *simWorld) allNodes() []*simNode {
 	return nodes
 }
 
-// leader returns the node that leads in the highest term, nil if nobody knows that it does.
+// leader returns the node that leads in the highest term, or nil if no node considers itself the leader.
 func (w *simWorld) leader() (*simNode, *Log) {
 	var best *simNode
 	var log *Log
@@ -174,7 +174,7 @@ func (w *simWorld) spawn(f func()) {
 	}()
 }
 
-// later runs f after a while, as somebody who restarts what has crashed.
+// later runs f after a delay, like a supervisor that restarts a crashed process.
 func (w *simWorld) later(f func()) {
 	w.mu.Lock()
 	w.pending++
@@ -190,7 +190,7 @@ func (w *simWorld) later(f func()) {
 	})
 }
 
-// sleep returns early, and false, when the simulation is over.
+// sleep returns false early if the simulation is over.
 func (w *simWorld) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -200,7 +200,7 @@ func (w *simWorld) sleep(d time.Duration) bool {
 	}
 }
 
-// violate notes what must not happen and ends the simulation.
+// violate records a violation and ends the simulation.
 func (w *simWorld) violate(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	w.event("VIOLATION: %s", text)
@@ -215,7 +215,7 @@ func (w *simWorld) violate(format string, args ...any) {
 
 const simMaxEvents = 20000
 
-// event notes what happens, for whoever looks into a failure.
+// event records an event for debugging a failure.
 func (w *simWorld) event(format string, args ...any) {
 	line := fmt.Sprintf("%9.4fs ", time.Since(w.start).Seconds()) + fmt.Sprintf(format, args...)
 	w.mu.Lock()
@@ -228,7 +228,7 @@ func (w *simWorld) event(format string, args ...any) {
 	}
 }
 
-// logger passes a replica's log lines on as events.
+// logger records a replica's log lines as events.
 func (w *simWorld) logger(id ReplicaID) *slog.Logger {
 	return slog.New(slog.NewTextHandler(simLogWriter{w, id}, &slog.HandlerOptions{
 		Level: w.profile.logLevel,
@@ -251,7 +251,7 @@ func (s simLogWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// observe looks at every replica again and again: within one life nothing may go back.
+// observe polls every replica and checks that its state never regresses within one run.
 func (w *simWorld) observe() {
 	type key struct {
 		id   ReplicaID
@@ -279,7 +279,7 @@ func (w *simWorld) observe() {
 	}
 }
 
-// calm ends all faults: the network is whole and quick, the disks are fast, the clocks agree, everybody is up.
+// calm ends all faults: it heals the network, restores disk speed and clocks, and starts all replicas.
 func (w *simWorld) calm() {
 	w.event("calm")
 	w.calmed.Store(true)
@@ -291,7 +291,7 @@ func (w *simWorld) calm() {
 	for w.restarting() && w.sleep(50*time.Millisecond) {
 	}
 	for _, n := range w.allNodes() {
-		n.calm() // restarts that were under way may have armed a crash
+		n.calm() // restarts in progress may have scheduled a crash
 		n.start()
 	}
 }
@@ -302,7 +302,8 @@ func (w *simWorld) restarting() bool {
 	return w.pending > 0
 }
 
-// converge waits until nothing is left to repair and all members have applied the same. It says whether that came to be.
+// converge waits until no repair is pending and all members have applied the same entries. It reports whether that
+// happened in time.
 func (w *simWorld) converge(when string) bool {
 	deadline := time.Now().Add(w.profile.patience)
 	for {
@@ -320,7 +321,7 @@ func (w *simWorld) converge(when string) bool {
 	}
 }
 
-// unsettled says what is missing for agreement, "" for nothing.
+// notConverged describes why the replicas have not converged, or returns "".
 func (w *simWorld) unsettled() string {
 	w.mu.Lock()
 	repairs := len(w.repairs) + w.repairing
@@ -353,7 +354,7 @@ func (w *simWorld) unsettled() string {
 	return ""
 }
 
-// describe gives one line for each replica.
+// describe returns one line for each replica.
 func (w *simWorld) describe() (lines []string) {
 	for _, n := range w.allNodes() {
 		l, m := n.running()

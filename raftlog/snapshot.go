@@ -27,25 +27,25 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// A snapshot is a manifest: a checkpoint, and the segments up to the end of its last entry's frame. They are the log up
-// to there: what was written later, committed or not, lies behind.
-// Raft carries the manifest; the receiver pulls the files through the transport, verifies them in a generation of its
-// own, and only then lets raft see the message. The sender pins what the manifest names.
+// A snapshot is a manifest that lists a checkpoint and the segments up to the end of the frame of the checkpoint's last
+// entry. Anything written later, committed or not, lies after that point. Raft carries the manifest. The receiver
+// downloads the files through the transport, verifies them in a new generation, and only then passes the message to
+// raft. The sender pins the files in the manifest.
 
-// manifest is what raft's snapshot message carries.
+// manifest is the payload of raft's snapshot message.
 type manifest struct {
-	ID         string // whose files, of which entry: as long as the whole manifest is the same, an interrupted pull can go on
+	ID         string // source replica and entry; an interrupted download resumes if the whole manifest is unchanged
 	Checkpoint []byte // see checkpoint.Snapshot.Manifest
 	Files      []snapshotFile
 }
 
-// snapshotFile is one file to pull: "ckpt/NAME", "log/NAME", "packs/NAME", "merged/NAME" or "files/NAME".
+// snapshotFile is one file to download: "ckpt/NAME", "log/NAME", "packs/NAME", "merged/NAME" or "files/NAME".
 type snapshotFile struct {
 	Name  string
 	Bytes int64
 }
 
-// offer is a manifest that this replica has sent and whose files it keeps.
+// offer is a manifest that this replica has sent and whose files it keeps pinned.
 type offer struct {
 	snapshot *raftpb.Snapshot
 	index    uint64
@@ -54,37 +54,37 @@ type offer struct {
 	used     time.Time
 }
 
-// snapshots is the state of giving and taking snapshots. The host owns pulling; mu guards the rest.
+// snapshots is the state of sending and receiving snapshots. The host owns pulling; mu guards the rest.
 type snapshots struct {
 	mu       sync.Mutex
 	offers   []*offer
 	copies   map[string]*offer // for backups, by Copy.ID
-	prepared *prepared         // files that are here, for a message that raft has not accepted yet
+	prepared *prepared         // downloaded files of a snapshot that raft has not accepted yet
 	pulling  bool
-	// installing says that raft has accepted a snapshot which is not in place yet: the next generation is taken.
+	// installing means that raft has accepted a snapshot that is not installed yet, so the next generation is in use.
 	installing bool
 }
 
 const (
 	maxOffers  = 2
-	offerLife  = 10 * time.Minute // without a read
+	offerLife  = 10 * time.Minute // since the last read
 	pullChunk  = 256 << 10
 	ckptPrefix = "ckpt/"
 	logPrefix  = "log/"
 	packPrefix = "packs/"
-	// mergedDir has merged packs, filesDir what the machine keeps. Programs from before they existed refuse a snapshot with such files: nobody
-	// may make them while one of those is in the cluster.
+	// mergedDir holds merged packs, and filesDir the state machine's files. Builds that predate them reject a snapshot
+	// with such files, so none may be created while such a node is in the cluster.
 	mergedDir = "merged"
 	filesDir  = "files"
 )
 
-// generationDirs are the directories of a generation, sealedPrefixes those of sealed files.
+// generationDirs are the directories of a generation; sealedPrefixes are those that hold sealed files.
 var (
 	generationDirs = []string{"log", "ckpt", "packs", mergedDir, filesDir}
 	sealedPrefixes = []string{mergedDir + "/", filesDir + "/"}
 )
 
-// snapshotManifest returns the snapshot to offer now, nil if no checkpoint fits yet. It runs on the host.
+// snapshotManifest returns the snapshot to offer, or nil if no checkpoint is usable yet. It runs on the host.
 func (l *Log) snapshotManifest() *raftpb.Snapshot {
 	newest := l.ckpt().Newest()
 	conf, err := confOf(newest)
@@ -102,10 +102,10 @@ func (l *Log) snapshotManifest() *raftpb.Snapshot {
 	}
 	o, newest, err := l.makeOffer()
 	if err != nil {
-		l.logger.Warn("cannot offer a snapshot", "index", newest.Index, "err", err)
+		l.logger.Warn("failed to create snapshot", "index", newest.Index, "err", err)
 		return nil
 	}
-	if !containsMembers(o.snapshot.Metadata.ConfState, l.view.Load().conf) { // there is a newer checkpoint meanwhile
+	if !containsMembers(o.snapshot.Metadata.ConfState, l.view.Load().conf) { // a newer checkpoint was written in the meantime
 		o.drop()
 		return nil
 	}
@@ -117,7 +117,8 @@ func (l *Log) snapshotManifest() *raftpb.Snapshot {
 	return o.snapshot
 }
 
-// containsMembers says that a checkpoint's membership has everybody of now: a replica that is not in it cannot use it.
+// containsMembers reports whether a checkpoint's membership includes all current members. A replica that is not in it
+// cannot use it.
 func containsMembers(have, want *raftpb.ConfState) bool {
 	members := slices.Concat(have.Voters, have.Learners)
 	for _, id := range slices.Concat(want.Voters, want.Learners) {
@@ -128,11 +129,11 @@ func containsMembers(have, want *raftpb.ConfState) bool {
 	return true
 }
 
-// offerTries is how often an offer is begun anew because the machine made files meanwhile. It does not do that often.
+// offerTries limits the attempts to make an offer while the state machine creates files, which it rarely does.
 const offerTries = 5
 
-// makeOffer pins the files of the newest checkpoint and of the log up to it. It begins anew if the machine made a file meanwhile: the log may
-// have lost what only the new one has.
+// makeOffer pins the files of the newest checkpoint and of the log up to it. It starts over if the state machine
+// created a file in the meantime, because the log may have dropped data that only the new file has.
 func (l *Log) makeOffer() (o *offer, c *checkpoint.Snapshot, err error) {
 	for range offerTries {
 		before := l.sealedNames()
@@ -141,7 +142,7 @@ func (l *Log) makeOffer() (o *offer, c *checkpoint.Snapshot, err error) {
 		}
 		o.drop()
 	}
-	return nil, c, errors.New("the files that the machine keeps change all the time")
+	return nil, c, errors.New("state machine files kept changing while the snapshot was being created")
 }
 
 func (l *Log) sealedNames() (names []string) {
@@ -152,14 +153,14 @@ func (l *Log) sealedNames() (names []string) {
 	return names
 }
 
-// tryOffer pins the machine's files first: what they were made of, the newest checkpoint has.
+// tryOffer pins the state machine's files first, so that the newest checkpoint covers the entries they were built from.
 func (l *Log) tryOffer() (*offer, *checkpoint.Snapshot, error) {
 	o := &offer{used: time.Now(), files: map[string]func([]byte, int64) (int, error){}}
 	kept, err := l.offerFiles(o)
 	c := l.ckpt().Newest()
 	if err == nil && len(kept) > 0 && c.Index < l.filesNeed {
 		l.applier.saver.want()
-		err = fmt.Errorf("checkpoint %d is older than one that was damaged", c.Index)
+		err = fmt.Errorf("checkpoint %d is older than a corrupt checkpoint", c.Index)
 	}
 	if err == nil {
 		err = l.offerLog(o, c, kept)
@@ -202,7 +203,7 @@ func (l *Log) offerLog(o *offer, c *checkpoint.Snapshot, kept []snapshotFile) er
 	return nil
 }
 
-// offerFiles pins sealed files: merged packs, and what the machine keeps beside the log.
+// offerFiles pins the sealed files: merged packs and the state machine's files.
 func (l *Log) offerFiles(o *offer) (files []snapshotFile, err error) {
 	dirs := l.files.Load().sealed()
 	for _, sub := range slices.Sorted(maps.Keys(dirs)) {
@@ -223,7 +224,7 @@ func (l *Log) offerFiles(o *offer) (files []snapshotFile, err error) {
 	return files, nil
 }
 
-// offerSegments pins the segments up to the frame of entry last, where the last of them is cut.
+// offerSegments pins the segments up to entry last. The final segment is cut after that entry's frame.
 func (l *Log) offerSegments(o *offer, last uint64) (files []snapshotFile, err error) {
 	end, at, err := l.seg().End(last)
 	if err != nil {
@@ -254,7 +255,7 @@ func (o *offer) drop() {
 	}
 }
 
-// expireOffers gives files free that nobody has read for long.
+// expireOffers unpins the files of offers that have not been read for offerLife.
 func (s *snapshots) expireOffers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -274,8 +275,8 @@ func (s *snapshots) expireOffers() {
 	})
 }
 
-// ReadSnapshotFile reads a file of a snapshot that this replica has offered, for a peer's FetchFile. Fewer bytes than
-// buf holds with a nil error mean that the file ends there. Only names of an offer can be read.
+// ReadSnapshotFile reads a file of a snapshot that this replica has offered, for a peer's FetchFile. A short read with
+// a nil error means end of file. Only files named in an offer can be read.
 func (l *Log) ReadSnapshotFile(name string, off int64, buf []byte) (int, error) {
 	s := &l.snaps
 	s.mu.Lock()
@@ -288,12 +289,12 @@ func (l *Log) ReadSnapshotFile(name string, off int64, buf []byte) (int, error) 
 	}
 	s.mu.Unlock()
 	if read == nil || off < 0 {
-		return 0, fmt.Errorf("no snapshot offers file %q: %w", name, vfs.ErrNotExist)
+		return 0, fmt.Errorf("file %q is not part of any offered snapshot: %w", name, vfs.ErrNotExist)
 	}
 	return read(buf, off)
 }
 
-// readFileAt reads up to len(buf) bytes; the end of the file is no error.
+// readFileAt reads up to len(buf) bytes. End of file is not an error.
 func readFileAt(fs vfs.FS, name string, buf []byte, off int64) (int, error) {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -315,15 +316,15 @@ func readFileAt(fs vfs.FS, name string, buf []byte, off int64) (int, error) {
 	return n, err
 }
 
-// prepared is a generation whose files are complete, waiting for raft to accept the snapshot.
+// preparedSnapshot is a fully downloaded generation that is waiting for raft to accept the snapshot.
 type prepared struct {
 	generation  int
 	index, term uint64
 	ckpt        *checkpoint.Store
 }
 
-// receiveSnapshot begins to pull a snapshot's files and says that the message must wait for them; false lets it pass:
-// its files are here. It runs on the host.
+// receiveSnapshot starts downloading a snapshot's files and reports whether the message must wait for them. If it
+// returns false, the message can be stepped. It runs on the host.
 func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 	meta := m.Snapshot.GetMetadata()
 	s := &l.snaps
@@ -334,11 +335,11 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 	}
 	fetcher, ok := l.cfg.Transport.(Fetcher)
 	if busy := s.pulling || s.installing || !ok; busy || meta.GetIndex() <= l.applied.Load() {
-		// One at a time: the leader sends the message again. What is older than this replica's state raft itself refuses
-		// without looking at the files.
+		// One download at a time; the leader resends the message. Raft itself rejects a snapshot older than this
+		// replica's state, without using the files.
 		return busy
 	}
-	s.pulling, s.prepared = true, nil // the new pull takes the place of files that raft did not want
+	s.pulling, s.prepared = true, nil // the new download replaces files that raft did not accept
 	l.tasks.Add(1)
 	go func() {
 		defer l.tasks.Done()
@@ -349,7 +350,7 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 		if at := uint64(0); err == nil {
 			if at = l.forkedBehind(l.generationDir(p.generation)); at > 0 {
 				l.inbox.call(func() { l.host.forked(m, at) })
-				err = errors.New("it is of another history")
+				err = errors.New("snapshot belongs to a forked log")
 			}
 		}
 		s.mu.Lock()
@@ -361,7 +362,7 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 		if err != nil {
 			// At shutdown, the transport is cancelled before the log is closed.
 			if l.ctx.Err() == nil && !l.declining() && !errors.Is(err, context.Canceled) {
-				l.logger.Warn("cannot pull a snapshot; the leader will offer it again", "index", meta.GetIndex(), "err", err)
+				l.logger.Warn("snapshot download failed; the leader will retry", "index", meta.GetIndex(), "err", err)
 			}
 			return
 		}
@@ -370,8 +371,8 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 	return true
 }
 
-// stepSnapshot gives raft a snapshot whose files are here. Whether raft accepts it shows in the next Ready, which is
-// performed at once: nothing may take the files away in between.
+// stepSnapshot passes raft a snapshot whose files are downloaded. The next Ready shows whether raft accepts it. That
+// Ready is processed immediately, so that nothing can remove the files in between.
 func (h *host) stepSnapshot(m *raftpb.Message) {
 	h.step(m)
 	for h.rn.HasReady() && h.l.ctx.Err() == nil {
@@ -379,7 +380,7 @@ func (h *host) stepSnapshot(m *raftpb.Message) {
 	}
 }
 
-// accepted hands over the files of a snapshot that raft has accepted.
+// takePrepared returns the files of a snapshot that raft has accepted.
 func (s *snapshots) accepted(snap *raftpb.Snapshot) *prepared {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -391,7 +392,7 @@ func (s *snapshots) accepted(snap *raftpb.Snapshot) *prepared {
 	return p
 }
 
-// pull copies and verifies a snapshot's files into the next generation.
+// pull downloads and verifies a snapshot's files into the next generation.
 func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prepared, error) {
 	var m manifest
 	if err := json.Unmarshal(snap.Data, &m); err != nil {
@@ -401,7 +402,8 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 		generation: l.files.Load().generation + 1, index: snap.GetMetadata().GetIndex(), term: snap.GetMetadata().GetTerm(),
 	}
 	dir := l.generationDir(p.generation)
-	// An offer may come again with fewer segments, after a compaction: what was pulled then must not stay.
+	// After a compaction, the same offer may return with fewer segments. Files from the earlier download must then be
+	// removed.
 	if err := l.beginPull(dir, fmt.Sprintf("%s-%08x", m.ID, crc32c.Sum(snap.Data))); err != nil {
 		return nil, err
 	}
@@ -431,7 +433,7 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 	adopted, err := ckpt.Adopt(m.Checkpoint, uint64(l.cfg.Replica))
 	if err != nil {
 		for _, f := range m.Files {
-			if strings.HasPrefix(f.Name, ckptPrefix) { // which one is damaged is not known
+			if strings.HasPrefix(f.Name, ckptPrefix) { // any of the checkpoint files may be the corrupt one
 				l.reportToSource(leader, err, f.Name)
 				err = errors.Join(err, l.cfg.FS.Remove(path.Join(dir, f.Name)))
 			}
@@ -445,8 +447,8 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 	return p, nil
 }
 
-// checkPulled verifies a segment, a pack or a file of the machine's. One that is damaged goes, so that the next pull fetches it anew; the rest of what
-// was pulled stays.
+// checkPulled verifies a downloaded segment, pack or sealed file. A corrupt file is deleted, so that the next download
+// fetches it again; the other files are kept.
 func (l *Log) checkPulled(file, name string) (err error) {
 	switch {
 	case strings.HasPrefix(name, logPrefix):
@@ -462,12 +464,12 @@ func (l *Log) checkPulled(file, name string) (err error) {
 	return nil
 }
 
-// beginPull makes the directories, and empties them unless they hold the start of the same snapshot.
+// beginPull creates the directories, and empties them unless they hold a partial download of the same snapshot.
 func (l *Log) beginPull(dir, id string) error {
 	fs, marker := l.cfg.FS, path.Join(dir, "incoming")
 	buf := make([]byte, len(id)+1)
 	if n, err := readFileAt(fs, marker, buf, 0); err == nil && string(buf[:n]) == id {
-		return errors.Join(fs.MkdirAll(path.Join(dir, mergedDir)), fs.MkdirAll(path.Join(dir, filesDir))) // an earlier program may have begun
+		return errors.Join(fs.MkdirAll(path.Join(dir, mergedDir)), fs.MkdirAll(path.Join(dir, filesDir))) // missing if an older build started the download
 	}
 	if err := fs.RemoveAll(dir); err != nil {
 		return err
@@ -485,7 +487,7 @@ func (l *Log) beginPull(dir, id string) error {
 	return errors.Join(err, f.Close())
 }
 
-// pullFile copies one file, going on behind what is there already.
+// pullFile downloads one file, resuming after the bytes already present.
 func (l *Log) pullFile(from Fetcher, leader ReplicaID, dir string, f snapshotFile, t *throttle) error {
 	sub, base := path.Split(f.Name)
 	if !slices.Contains(generationDirs, strings.TrimSuffix(sub, "/")) || base == "" || base == "." || base == ".." {
@@ -519,7 +521,7 @@ func (l *Log) pullFile(from Fetcher, leader ReplicaID, dir string, f snapshotFil
 			return err
 		}
 		if n == 0 {
-			return fmt.Errorf("ends at %d of %d bytes: %w", at, f.Bytes, ErrBadMessage)
+			return fmt.Errorf("file ends after %d of %d bytes: %w", at, f.Bytes, ErrBadMessage)
 		}
 		if _, err := file.WriteAt(buf[:n], at); err != nil {
 			return err
@@ -529,13 +531,13 @@ func (l *Log) pullFile(from Fetcher, leader ReplicaID, dir string, f snapshotFil
 	return file.Sync()
 }
 
-// throttle spreads bytes over time.
+// throttle limits a transfer rate.
 type throttle struct {
 	perSecond *atomic.Int64 // negative: no limit
 	next      time.Time
 }
 
-// wait returns when the bytes spent so far have had their time.
+// wait blocks until the bytes spent so far are within the rate.
 func (t *throttle) wait(stop <-chan struct{}) error {
 	select {
 	case <-stop:
@@ -563,17 +565,17 @@ func (t *throttle) spend(bytes int) {
 	t.next = t.next.Add(time.Duration(int64(bytes) * int64(time.Second) / perSecond))
 }
 
-// installSnapshot switches to the generation that was prepared for a snapshot which raft has accepted. It runs on the
-// writer, which waits for the applier to restore the machine.
+// installSnapshot switches to the generation prepared for a snapshot that raft has accepted. It runs on the writer,
+// which waits for the applier to restore the state machine.
 func (l *Log) installSnapshot(p *prepared, hard *segment.HardState) error {
 	if p == nil {
-		return fmt.Errorf("raft accepted a snapshot whose files are not here")
+		return fmt.Errorf("raft accepted a snapshot whose files are not downloaded")
 	}
 	seg, _, err := segment.Open(l.segmentOptions(p.generation), segment.Floor{Index: p.index, Term: p.term, Commit: p.index})
 	if err != nil {
 		return err
 	}
-	keep := l.seg().Hard() // term and vote outlive the log that they were given in
+	keep := l.seg().Hard() // term and vote carry over to the new generation
 	if hard != nil {
 		keep = *hard
 	}
@@ -589,7 +591,7 @@ func (l *Log) installSnapshot(p *prepared, hard *segment.HardState) error {
 		return err
 	}
 	l.counters.snapshots.Add(1)
-	l.logger.Info("took in a snapshot", "index", p.index)
+	l.logger.Info("snapshot installed", "index", p.index)
 	l.inbox.call(func() { l.host.skipTo(p.index) })
 	l.dropGenerationsBut(p.generation)
 	l.snaps.mu.Lock()
@@ -598,8 +600,8 @@ func (l *Log) installSnapshot(p *prepared, hard *segment.HardState) error {
 	return nil
 }
 
-// takeOver has the applier swap the files and restore the machine from them. The files that are not in use afterwards are
-// closed, also when the log ends meanwhile.
+// swapFiles makes the applier swap the files and restore the state machine from them. The files that end up unused are
+// closed, even if the log stops in the meantime.
 func (l *Log) takeOver(next *files) error {
 	old := l.files.Load()
 	var claimed atomic.Bool
@@ -608,7 +610,7 @@ func (l *Log) takeOver(next *files) error {
 		if !claimed.CompareAndSwap(false, true) {
 			return
 		}
-		l.applier.saver.wait() // the checkpoint that is being written belongs to the old generation
+		l.applier.saver.wait() // a checkpoint in progress belongs to the old generation
 		l.files.Store(next)
 		done <- l.applier.restore(next.ckpt.Newest())
 	})
@@ -619,7 +621,7 @@ func (l *Log) takeOver(next *files) error {
 	case <-l.ctx.Done():
 	}
 	if claimed.CompareAndSwap(false, true) {
-		next.abandon() // the applier has ended, or will not get here
+		next.abandon() // the applier has stopped or will not run the swap
 		return l.endReason()
 	}
 	err := <-done
@@ -637,7 +639,7 @@ func (a *applier) restore(c *checkpoint.Snapshot) error {
 		return fmt.Errorf("snapshot %d: %w", c.Index, err)
 	}
 	if got := a.l.cfg.Machine.Hash(); got != c.Hash {
-		return fmt.Errorf("%w: snapshot %d restores to state hash %016x, was taken at %016x", ErrDiverged, c.Index, got, c.Hash)
+		return fmt.Errorf("%w: snapshot %d restored to state hash %016x, expected %016x", ErrDiverged, c.Index, got, c.Hash)
 	}
 	a.index, a.term, a.time, a.top, a.conf = c.Index, c.Term, c.Time, c.Top, proto.Clone(conf).(*raftpb.ConfState)
 	a.sinceFreeze = 0
@@ -655,7 +657,7 @@ func (a *applier) restore(c *checkpoint.Snapshot) error {
 	return nil
 }
 
-// skipTo resolves what a snapshot has jumped over: it may be stored.
+// skipTo fails the tickets of entries that a snapshot has skipped. Their outcome is unknown.
 func (h *host) skipTo(index uint64) {
 	for i, list := range h.waiting {
 		if i <= index {
@@ -679,9 +681,9 @@ func (h *host) skipTo(index uint64) {
 	}
 }
 
-// resendSnapshots offers a snapshot again to a member that has not taken one in for some time: its message may be lost, or
-// its pull may have failed, and the library itself would wait for ever. A pull under way goes on, the repeated offer of the
-// same files costs it nothing.
+// resendSnapshots offers a snapshot again to a member that has not installed one for some time. The message may have
+// been lost or the download may have failed, and the raft library would wait forever. A download in progress is
+// unaffected by a repeated offer of the same files.
 func (h *host) resendSnapshots() {
 	const elections = 6
 	if h.role != raft.StateLeader {
@@ -707,7 +709,7 @@ func (h *host) resendSnapshots() {
 	}
 }
 
-// generationNumber parses a generation's directory name, -1 if it is none.
+// generationNumber parses a generation's directory name. It returns -1 for any other name.
 func generationNumber(name string) int {
 	n, err := strconv.Atoi(name)
 	if err != nil || n < 0 {

@@ -14,24 +14,24 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A full disk does not stop a replica. Writes to the log wait for space, checkpoints are retried, and snapshots that
-// do not fit are declined. flow.go keeps most of this from being needed.
+// A full disk does not stop a replica. Log writes wait for space, checkpoints are retried, and snapshots that do not
+// fit are declined. The flow control in flow.go avoids most of these cases.
 
-// ErrSnapshotTooLarge stops a replica that needs a snapshot which fits on its disk only in place of its outdated data.
-// The other replicas have a quorum without it, so it can be deleted and recreated.
-var ErrSnapshotTooLarge = errors.New("the snapshot does not fit on the disk beside the outdated replica")
+// ErrSnapshotTooLarge stops a replica that needs a snapshot that fits on its disk only after its outdated data is
+// deleted. The other replicas have a quorum without it, so it can be deleted and recreated.
+var ErrSnapshotTooLarge = errors.New("snapshot does not fit on the disk alongside the outdated replica")
 
 // spaceState is the part of a log's disk space handling that goroutines share.
 type spaceState struct {
 	quorumLevel atomic.Uint32 // the diskspace.Level that the leader's quorum has reported
-	stalled     atomic.Int32  // writes that wait for space
+	stalled     atomic.Int32  // writes that are waiting for space
 	warnedAt    atomic.Int64  // Unix time of the last warning
 	declined    atomic.Pointer[declined]
 	starvedAt   atomic.Int64 // Unix time at which a follower last reported that it declines data
 }
 
-// declined is data from the leader that did not fit. It is requested again as soon as it fits, and at the deadline in
-// any case, because the leader may have something smaller to send by then.
+// declinedData is data from the leader that did not fit. It is requested again as soon as it fits, and at the deadline
+// in any case, because the leader may have something smaller to send by then.
 type declined struct {
 	bytes        int64
 	at, deadline time.Time
@@ -60,7 +60,7 @@ func (l *Log) dataSpace() *diskspace.Monitor {
 func (l *Log) QuorumSpace() diskspace.Level { return diskspace.Level(l.space.quorumLevel.Load()) }
 
 // FollowerStarved reports whether a follower of this leader has no space for the data that it lacks. The commands that
-// would free its space are behind that data, so the leader has to drop what is no longer needed and send a snapshot.
+// would free its space come after that data, so the leader must delete obsolete data and send a snapshot.
 func (l *Log) FollowerStarved() bool {
 	return time.Now().Unix()-l.space.starvedAt.Load() < starvedSeconds
 }
@@ -77,13 +77,13 @@ func (l *Log) awaitSpace(cause error) bool {
 	if l.opt.Space == nil || l.ctx.Err() != nil {
 		return false
 	}
-	l.warnSpace("log write waits for free disk space", "err", cause)
+	l.warnSpace("log write blocked: not enough free disk space", "err", cause)
 	l.space.stalled.Add(1)
 	defer l.space.stalled.Add(-1)
 	return l.opt.Space.Wait(l.ctx)
 }
 
-// withSpace repeats an idempotent write until there is space for it.
+// withSpace retries an idempotent write until there is space for it.
 func (l *Log) withSpace(write func() error) error {
 	for {
 		if err := write(); !errors.Is(err, vfs.ErrNoSpace) || !l.awaitSpace(err) {
@@ -92,8 +92,8 @@ func (l *Log) withSpace(write func() error) error {
 	}
 }
 
-// canRetryCheckpoint reports whether a checkpoint failed only for lack of space. Its files are discarded then, so
-// nothing depends on what a failed write or sync left in them.
+// canRetryCheckpoint reports whether a checkpoint failed only for lack of space. Its files are then discarded, so
+// nothing depends on their state after the failed write or sync.
 func (l *Log) canRetryCheckpoint(err error) bool {
 	return l.opt.Space != nil && errors.Is(err, vfs.ErrNoSpace) && l.seg().Failed() == nil
 }
@@ -118,7 +118,7 @@ func (l *Log) missingBytes(dir string, files []snapshotFile) (missing int64) {
 // declineSnapshot removes the partial copy of a snapshot that does not fit and tells the leader to stop offering it.
 func (l *Log) declineSnapshot(offered *raftpb.Message, cause error) {
 	var m manifest
-	_ = json.Unmarshal(offered.Snapshot.Data, &m) // pull has decoded it before
+	_ = json.Unmarshal(offered.Snapshot.Data, &m) // pull has already decoded it
 	replaceable := spaceReport(offered.GetVote())&reportReplaceable != 0
 	dir := l.generationDir(l.files.Load().generation + 1)
 	cause = errors.Join(cause, l.cfg.FS.RemoveAll(dir))
@@ -137,7 +137,7 @@ func (l *Log) decline(bytes int64, atMost time.Duration) {
 	l.space.declined.Store(&declined{bytes, now, now.Add(atMost)})
 }
 
-// declining reports whether data was declined and is not worth another attempt yet.
+// declining reports whether data was declined and should not be retried yet.
 func (l *Log) declining() bool {
 	d := l.space.declined.Load()
 	if d == nil {
@@ -181,9 +181,10 @@ func (s *snapshots) dropIdleOffers(idle time.Duration) {
 // idleOffer is how long the files of a snapshot stay pinned without being read, when space is short.
 const idleOffer = 5 * time.Second
 
-// Relieve prepares the log for reclaiming space under disk pressure. It frees unused preallocation, and writes a
-// checkpoint so that closed segments can be dropped or packed. If this disk or a follower's is full, it also closes the
-// open segment and gives up the older checkpoint, which would otherwise hold segments until more entries are written.
+// RelievePressure prepares the log for reclaiming space under disk pressure. It frees unused preallocation, and writes
+// a checkpoint so that closed segments can be dropped or packed. If this disk or a follower's is full, it also closes
+// the open segment and drops the older checkpoint, which would otherwise retain segments until more entries are
+// written.
 func (l *Log) Relieve() error {
 	state, seg := l.opt.Space.Refresh(), l.seg()
 	full := state.Level >= diskspace.Full || l.FollowerStarved()

@@ -5,28 +5,28 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Status is a picture of a replica.
+// Status is the current state of a replica.
 type Status struct {
 	Replica    ReplicaID
-	Leader     ReplicaID // 0: none known
+	Leader     ReplicaID // 0 if unknown
 	IsLeader   bool
-	Serving    bool // leads, and has applied everything that was committed before its term
+	Serving    bool // is the leader and has applied everything committed before its term
 	Term       Term
 	Commit     Index
 	Applied    Index
-	First      Index // first entry kept
+	First      Index // first retained entry
 	Last       Index
-	Checkpoint Index // newest published
+	Checkpoint Index // newest published checkpoint
 	Voters     []ReplicaID
 	Learners   []ReplicaID
-	LogTime    int64  // of the newest applied entry, ms
-	Alarm      string // what is wrong with this node's clock; empty: nothing
-	HashChecks uint64 // comparisons of the state hash that agreed
-	Failed     error  // why the replica has stopped
+	LogTime    int64  // time of the newest applied entry, in ms
+	Alarm      string // problem with this node's clock; empty if none
+	HashChecks uint64 // number of matching state hash comparisons
+	Failed     error  // failure that stopped the replica
 	Bytes      int64  // in segments and packs
 }
 
-// Status returns a picture that is true for this replica and may be behind others.
+// Status returns this replica's local state, which may lag other replicas.
 func (l *Log) Status() Status {
 	v := l.view.Load()
 	s := Status{
@@ -52,15 +52,15 @@ func (l *Log) Status() Status {
 	return s
 }
 
-// Progress is how far a leader knows a member to be.
+// Progress is a member's replication progress, as known to the leader.
 type Progress struct {
 	Match    Index
-	Active   bool // heard of within an election time-out
-	Snapshot bool // it is being sent one
+	Active   bool // responded within an election timeout
+	Snapshot bool // a snapshot is being sent to it
 	Learner  bool
 }
 
-// Progress returns the members' progress; empty unless this replica leads.
+// Progress returns the members' progress. It is empty unless this replica is the leader.
 func (l *Log) Progress() map[ReplicaID]Progress {
 	result := make(chan map[ReplicaID]Progress, 1)
 	ok := l.inbox.call(func() {
@@ -84,10 +84,10 @@ func (l *Log) Progress() map[ReplicaID]Progress {
 // Applied is the last entry that the machine has applied.
 func (l *Log) Applied() Index { return Index(l.applied.Load()) }
 
-// Last is the last entry that this replica's log has, committed or not.
+// Last returns the last entry in this replica's log, committed or not.
 func (l *Log) Last() Index { return Index(l.seg().Last()) }
 
-// LogTime is the time for a command proposed now, ms; it is never below that of an applied entry.
+// LogTime returns the log time in ms for a command proposed now. It is never below that of an applied entry.
 func (l *Log) LogTime() int64 {
 	now, _ := l.host.clock.read()
 	return now

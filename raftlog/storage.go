@@ -39,7 +39,7 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 	got, err := s.l.seg().Entries(lo, hi, maxSize)
 	if errors.Is(err, ErrCorrupt) && lo <= s.l.applied.Load() {
-		// Applied entries are read for followers only. The library asks again, and gets them after the repair.
+		// Applied entries are read only for followers. The raft library retries, and gets them after the repair.
 		_ = s.l.reportSegment(err)
 		return nil, nil
 	}
@@ -53,8 +53,9 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return out, nil
 }
 
-// proposed returns entries from lo on that were proposed or received here and not yet applied: they are in memory, whether the segments
-// still have them there or not. The library asks again for those behind them.
+// pendingEntries returns consecutive entries from lo that were proposed or received here and are not yet applied. They
+// are in memory whether or not the segments still cache them. The raft library requests the remaining entries
+// separately.
 func (s *storage) proposed(lo, hi, maxSize uint64) (out []*raftpb.Entry) {
 	for size := uint64(0); lo < hi; lo++ {
 		term, err := s.l.seg().Term(lo)
@@ -70,10 +71,11 @@ func (s *storage) proposed(lo, hi, maxSize uint64) (out []*raftpb.Entry) {
 	return out
 }
 
-// entry turns a stored entry into the library's. The data of a large entry that was proposed here and not yet
-// applied is its body alone, as everywhere while it is in host.pending; all other data is the whole payload.
+// entry converts a stored entry to the raft library's type. For a large entry that was proposed here and is not yet
+// applied, the data is only its body, as everywhere while it is in host.pending. For all others it is the whole
+// payload.
 //
-// What is pending holds its memory until it is applied; what is not is borrowed.
+// A pending entry holds its memory until it is applied; the memory of other entries is tracked in raftBuffers.
 func (s *storage) entry(e *segment.Entry) *raftpb.Entry {
 	out := &raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: raftpb.EntryNormal.Enum()}
 	if e.Type == frameConfChange {
@@ -108,7 +110,7 @@ func (s *storage) LastIndex() (uint64, error) { return s.l.seg().Last(), nil }
 
 func (s *storage) FirstIndex() (uint64, error) { return s.l.seg().First(), nil }
 
-// Snapshot returns a manifest at once; the files travel apart from raft. See snapshot.go.
+// Snapshot returns a manifest immediately; the files are transferred outside raft. See snapshot.go.
 func (s *storage) Snapshot() (*raftpb.Snapshot, error) {
 	snap := s.l.snapshotManifest()
 	if snap == nil {
@@ -118,8 +120,8 @@ func (s *storage) Snapshot() (*raftpb.Snapshot, error) {
 	return snap, nil
 }
 
-// translate maps the segments' errors to those that the library understands. Any other one is the end of this replica:
-// the library would panic on it.
+// translate maps segment errors to the raft library's. Any other error stops this replica, because the library would
+// panic on it.
 func (s *storage) translate(err error) error {
 	switch {
 	case err == nil:

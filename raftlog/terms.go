@@ -5,7 +5,7 @@ import (
 	"sort"
 )
 
-// TermStart is the first entry that the log has of a term.
+// TermStart is the first retained entry of a term.
 type TermStart struct {
 	Term  Term
 	First Index

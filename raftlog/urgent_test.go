@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestUrgentCommands: while a slow disk has data queued up to the budget, an urgent command is taken all the same, and stored before what
-// waits.
+// TestUrgentCommands checks that when a slow disk has filled the proposal budget, an urgent command is still accepted
+// and is stored before the queued ones.
 func TestUrgentCommands(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewFault(1)

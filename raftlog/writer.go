@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// appendWork is one storage append of the library: what to write, and the messages that may leave once it is durable.
+// appendWork is one storage append of the raft library: the data to write, and the messages to send once it is durable.
 type appendWork struct {
 	entries   []segment.Entry
 	hard      *segment.HardState
@@ -22,17 +22,17 @@ type appendWork struct {
 	responses []*raftpb.Message
 }
 
-// writer owns the tail of the segments. It takes all works that are queued, writes them one after another, syncs once,
-// and then lets their responses go.
+// writer owns the tail of the segments. It takes all queued work, writes it in order, syncs once, and then sends the
+// responses.
 //
-// Two goroutines do this in turns, so that one writes what has come while the other's sync is under way: whoever holds
-// writing takes and writes, and keeps it until it also holds syncing. So works are written, synced and answered in
-// order. In async mode a third one syncs at intervals, and no answer waits for it.
+// Two goroutines alternate, so that one writes new work while the other syncs. The holder of writing takes and writes
+// work, and keeps the lock until it also holds syncing. Work is therefore written, synced and acknowledged in order. In
+// async mode a third goroutine syncs periodically, and responses do not wait for it.
 //
-// Turns are taken in the order writing, syncing, flushing.
+// The lock order is writing, syncing, flushing.
 type writer struct {
 	l      *Log
-	handed atomic.Uint64 // last index of the newest work handed over; it may lie below an older one's
+	handed atomic.Uint64 // last index of the newest queued work; may be lower than that of older work
 
 	mu    sync.Mutex
 	queue []*appendWork
@@ -42,12 +42,12 @@ type writer struct {
 	writing, syncing turn
 	flushing         turn          // held during a sync, and while a snapshot replaces the segments
 	async            atomic.Bool   // acknowledgements do not wait for syncs
-	ticker           *time.Ticker  // async mode: when to sync; it stands still otherwise
-	early            notify.Signal // async mode: sync before the ticker says so
+	ticker           *time.Ticker  // triggers syncs in async mode; stopped otherwise
+	early            notify.Signal // in async mode, triggers a sync before the next tick
 	unsynced         atomic.Bool   // something was written since the last sync began
 }
 
-// turn is a lock that may be held across file operations and the waits of simulated time.
+// chanMutex is a channel-based lock that may be held across file operations and waits in simulated time.
 type turn chan struct{}
 
 func newTurn() turn    { return make(turn, 1) }
@@ -84,7 +84,7 @@ func (w *writer) close() {
 	w.wake.Notify()
 }
 
-// take waits for works. It returns none when the writer shall end. It needs writing.
+// take waits for work. It returns nil when the writer must stop. The caller must hold writing.
 func (w *writer) take() []*appendWork {
 	for {
 		if works, done := w.queued(); done || len(works) > 0 {
@@ -94,7 +94,7 @@ func (w *writer) take() []*appendWork {
 	}
 }
 
-// queued takes what is there. done says that the writer shall end.
+// queued takes the queued work without waiting. done is true if the writer must stop.
 func (w *writer) queued() (works []*appendWork, done bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,7 +105,7 @@ func (w *writer) queued() (works []*appendWork, done bool) {
 	return works, false
 }
 
-// run starts the goroutines and returns when all have ended.
+// run starts the goroutines and returns when all have exited.
 func (w *writer) run() {
 	defer w.ticker.Stop()
 	var both, flusher sync.WaitGroup
@@ -122,7 +122,7 @@ func (w *writer) run() {
 	flusher.Wait()
 }
 
-// flushAtIntervals bounds what async mode can lose.
+// flushAtIntervals syncs periodically, which bounds the data that async mode can lose.
 func (w *writer) flushAtIntervals(ended <-chan struct{}) {
 	for w.l.Failed() == nil {
 		select {
@@ -137,12 +137,12 @@ func (w *writer) flushAtIntervals(ended <-chan struct{}) {
 	}
 }
 
-// round takes works through the two turns. It returns false when the writer shall end.
+// round writes and syncs one batch of work. It returns false when the writer must stop.
 func (w *writer) round() bool {
 	w.writing.lock()
 	works := w.take()
 	if len(works) == 0 || w.l.Failed() != nil {
-		w.close() // wakes the other goroutine, or is why this one ends
+		w.close() // also stops the other goroutine
 		w.writing.unlock()
 		return false
 	}
@@ -155,7 +155,7 @@ func (w *writer) round() bool {
 		w.syncing.lock()
 	}
 	if err == nil {
-		later, _ := w.queued() // came while the other goroutine synced
+		later, _ := w.queued() // arrived while the other goroutine was syncing
 		err = w.writeAll(later)
 		works = append(works, later...)
 	}
@@ -170,7 +170,7 @@ func (w *writer) round() bool {
 	return err == nil
 }
 
-// writeAll writes works one after another. It needs writing, and syncing too if one of them replaces the log.
+// writeAll writes work items in order. The caller must hold writing, and also syncing if an item replaces the log.
 func (w *writer) writeAll(works []*appendWork) error {
 	for _, work := range works {
 		if work.replacesLog() {
@@ -188,8 +188,8 @@ func (w *writer) writeAll(works []*appendWork) error {
 	return nil
 }
 
-// settle syncs, if works ask for it, and lets the responses of works go: first to the peers, then to this
-// replica. It needs syncing.
+// syncAndRespond syncs if the work requires it, then sends its responses: first to peers, then to this replica. The
+// caller must hold syncing.
 func (w *writer) settle(works []*appendWork) error {
 	mustSync, always := false, false
 	for _, work := range works {
@@ -209,7 +209,7 @@ func (w *writer) settle(works []*appendWork) error {
 	return nil
 }
 
-// respond lets the responses of works go and reports appends as done.
+// respond sends the responses of the work items and reports the appends as done.
 func (w *writer) respond(works []*appendWork, appends int) {
 	var own []*raftpb.Message
 	for _, work := range works {
@@ -243,14 +243,15 @@ func (w *writer) write(work *appendWork) error {
 	return nil
 }
 
-// changesMembers says that the work holds a membership change. It is synced in every flush mode: a lone voter that lost the
-// one which gave it peers would go on alone, against them.
+// changesMembers reports whether the work contains a membership change. Such work is synced in every flush mode: a
+// single voter that lost the change that added peers would continue alone, in conflict with them.
 func (w *appendWork) changesMembers() bool {
 	return slices.ContainsFunc(w.entries, func(e segment.Entry) bool { return e.Type == frameConfChange })
 }
 
-// behindEntries is the hard state that may lie before entries on disk. A commit index that covers some of them would, if
-// the write is torn behind it, speak of those that they supersede; it is left to later frames.
+// clampCommit returns the hard state that may precede entries on disk. If the write were torn after the hard state, a
+// commit index that covers some of the entries would refer to the entries that they supersede. Such an index is left to
+// later frames.
 func behindEntries(hard *segment.HardState, entries []segment.Entry) *segment.HardState {
 	if hard == nil || len(entries) == 0 || hard.Commit < entries[0].Index {
 		return hard
@@ -260,10 +261,10 @@ func behindEntries(hard *segment.HardState, entries []segment.Entry) *segment.Ha
 	return &clipped
 }
 
-// replacesLog says that the work brings a snapshot, from whose files the log goes on.
+// replacesLog reports whether the work installs a snapshot, whose files replace the log.
 func (w *appendWork) replacesLog() bool { return w.snapshot != nil }
 
-// sync makes durable what was written before the call.
+// sync makes all earlier writes durable.
 func (w *writer) sync() error {
 	w.flushing.lock()
 	defer w.flushing.unlock()
@@ -273,7 +274,7 @@ func (w *writer) sync() error {
 	start := time.Now()
 	err := w.l.seg().Sync()
 	if err != nil {
-		w.unsynced.Store(true) // whoever counted on this sync gets the error, too
+		w.unsynced.Store(true) // other callers that rely on this sync get the error too
 	}
 	w.l.counters.syncs.Add(1)
 	w.l.times.sync.Observe(time.Since(start).Seconds())

@@ -14,8 +14,8 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
-// A follower's append may supersede entries and bring a commit index that covers those that supersede them. However the
-// write is torn, recovery must not find the superseded ones committed. (Found by simulation seed 13.)
+// A follower's append may supersede entries and carry a commit index that covers their replacements. Wherever the write
+// is torn, recovery must not consider the superseded entries committed. (Found by simulation seed 13.)
 func TestTornAppendCommitsNothingSuperseded(t *testing.T) {
 	const old, fresh = 3, 4 // terms
 	entry := func(i, term uint64) segment.Entry {
@@ -56,7 +56,7 @@ func TestTornAppendCommitsNothingSuperseded(t *testing.T) {
 	}
 }
 
-// holdNext stops the next operation of a kind until the returned function is called.
+// holdNext blocks the next operation of a kind until the returned function is called.
 func holdNext(fs *vfs.Fault, kind vfs.Kind) (release func()) {
 	held := make(chan struct{})
 	fs.BeforeOp(func(op vfs.Op) {
@@ -68,7 +68,7 @@ func holdNext(fs *vfs.Fault, kind vfs.Kind) (release func()) {
 	return sync.OnceFunc(func() { close(held) })
 }
 
-// One goroutine of the writer syncs while the other writes. That sync does not cover the write, which needs one of its own.
+// One writer goroutine syncs while the other writes. That sync does not cover the write, which needs its own.
 func TestSyncBesideAWriteDoesNotCountForIt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)
@@ -89,7 +89,8 @@ func TestSyncBesideAWriteDoesNotCountForIt(t *testing.T) {
 	})
 }
 
-// With FlushAsync no answer waits for a sync, and what was answered during one is covered by the next.
+// With FlushAsync no acknowledgement waits for a sync, and entries acknowledged during one sync are covered by the
+// next.
 func TestAsyncAnswersDoNotWaitForASync(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)
@@ -118,22 +119,22 @@ func TestAsyncAnswersDoNotWaitForASync(t *testing.T) {
 	})
 }
 
-// Appends stand still while a roll syncs the tail. With FlushAsync that could be all of an interval's writes.
+// Appends block while a roll syncs the tail. With FlushAsync, the tail could hold a whole interval's writes.
 func TestAsyncLeavesARollLittleToSync(t *testing.T) {
 	const segmentBytes, commandBytes = 16 << 20, 32 << 10
 	bubble.Test(t, func(t *testing.T) {
 		cfg := loneConfig(vfs.NewMemory(), newListMachine())
 		cfg.Options.Flush, cfg.Options.SegmentBytes = FlushAsync, segmentBytes
-		cfg.Options.CheckpointBytes = 1 << 40 // a checkpoint syncs, too
+		cfg.Options.CheckpointBytes = 1 << 40 // a checkpoint would sync too
 		l, err := Open(cfg)
 		must.OK(t, err)
 		defer closeLog(t, l)
-		var most, last uint64 // bytes without a sync
+		var most, last uint64 // unsynced bytes
 		for len(l.Segments()) == 1 {
 			last = (l.seg().Last() - l.seg().Durable()) * commandBytes
 			most = max(most, last)
 			mustPropose(t, l, set("a", strings.Repeat("x", commandBytes)))
-			synctest.Wait() // no time passes, so no interval ends
+			synctest.Wait() // no time passes, so the flush interval never elapses
 		}
 		if last > 1<<20 {
 			t.Errorf("the roll had to sync %d bytes", last)

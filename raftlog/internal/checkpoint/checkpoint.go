@@ -1,16 +1,17 @@
-// Package checkpoint keeps a machine's state as key/value records in files of its own.
+// Package checkpoint stores a state machine's state as key/value records.
 //
-// A checkpoint is a manifest that names runs. A run is an immutable file of records in key order; a later run's record
-// supersedes an earlier one's, a record without value deletes. Writing a checkpoint adds one run with what has changed,
-// and now and then folds several runs into one (fold.go). A manifest is published by renaming it into place
-// after everything that it names is synced, and the newest two stay, so that a damaged one has a predecessor.
+// A checkpoint is a manifest that lists runs. A run is an immutable file of records in key order. A record in a later
+// run supersedes one in an earlier run, and a record without a value is a tombstone. Writing a checkpoint adds one run
+// with the changes, and periodically merges several runs into one (merge.go). A manifest is published by renaming it
+// into place after all of its runs are synced. The newest two checkpoints are kept, so that a corrupt one has a
+// fallback.
 //
 //	s, err := checkpoint.Open(fs, "shard-1/ckpt")
 //	newest := s.Newest()                       // nil for a new directory
 //	err = newest.Records(func(k, v []byte) error { … })
 //	err = s.Write(checkpoint.Meta{Index: 900, Term: 3}, func(emit checkpoint.Emit) error { … })
 //
-// It does not decide when to write, and it knows no log.
+// The package does not decide when to write, and does not access the log.
 package checkpoint
 
 import (
@@ -24,24 +25,24 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// ErrDamaged says that a file's checksum or structure is wrong.
-var ErrDamaged = errors.New("the checkpoint file is damaged")
+// ErrCorrupt means that a file's checksum or structure is invalid.
+var ErrDamaged = errors.New("checkpoint file is corrupt")
 
-// Meta is what a checkpoint says beside its records.
+// Meta is a checkpoint's metadata.
 type Meta struct {
-	UID     [16]byte // of the log
+	UID     [16]byte // log id
 	Replica uint64
 	Index   uint64 // the last entry that the state contains
-	Term    uint64 // of that entry
+	Term    uint64 // term of that entry
 	Time    int64  // log time at that entry, ms
-	Hash    uint64 // of the state
+	Hash    uint64 // state hash
 	Members []byte // the membership at that entry, opaque here
 	Top     uint64 // highest replica id that was ever a member
-	// Installed says that the checkpoint came from another replica: the log beside it may still be the one from before.
+	// Installed means that the checkpoint came from another replica, so the local log may still predate it.
 	Installed bool
 }
 
-// Emit takes one record; a nil value deletes the key.
+// Emit receives one record; a nil value deletes the key.
 type Emit func(key, value []byte) error
 
 // File is one file that a checkpoint needs.
@@ -55,31 +56,32 @@ type Snapshot struct {
 	Meta
 	store *Store
 	runs  []runInfo // oldest first
-	bytes int64     // of the manifest
+	bytes int64     // size of the manifest
 }
 
-// Store is a directory of checkpoints. Write and Adopt are called one at a time; the other methods at any time.
+// Store is a directory of checkpoints. Write and Adopt must not run concurrently; the other methods may be called at
+// any time.
 type Store struct {
 	fs  vfs.FS
 	dir string
 
-	added int64 // bytes of the runs that Write has added behind the first one
+	added int64 // total bytes of the runs that Write has added after the first
 
 	mu     sync.Mutex
 	kept   []*Snapshot // at most two, newest first
 	pinned map[string]int
 	serial uint64
-	// Damaged lists what Open could not use.
+	// corrupt lists the errors of the manifests that Open skipped.
 	damaged []error
 }
 
-// Mode changes what Open does.
+// Mode modifies the behaviour of Open.
 type Mode int
 
-// KeepAll leaves files that no manifest names, for Adopt.
+// KeepAll keeps files that no manifest references, for Adopt.
 const KeepAll Mode = 1
 
-// Open reads the manifests in dir, making it where needed, and removes what no manifest names.
+// Open reads the manifests in dir, creating it if needed, and removes files that no manifest references.
 func Open(fs vfs.FS, dir string, mode ...Mode) (*Store, error) {
 	if err := fs.MkdirAll(dir); err != nil {
 		return nil, err
@@ -110,13 +112,13 @@ func Open(fs vfs.FS, dir string, mode ...Mode) (*Store, error) {
 	return s, nil
 }
 
-// Damaged returns the errors of manifests that Open passed over. While there are any nothing is swept.
+// Corruptions returns the errors of the manifests that Open skipped. If there are any, Open removes no files.
 func (s *Store) Damaged() []error { return s.damaged }
 
 // Newest returns the newest checkpoint, nil if there is none.
 func (s *Store) Newest() *Snapshot { return s.at(0) }
 
-// Older returns the one before, nil if there is none.
+// Older returns the previous checkpoint, or nil.
 func (s *Store) Older() *Snapshot { return s.at(1) }
 
 func (s *Store) at(i int) *Snapshot {
@@ -128,7 +130,7 @@ func (s *Store) at(i int) *Snapshot {
 	return nil
 }
 
-// DropNewest gives up a newest checkpoint whose runs turned out to be damaged; the one before takes its place.
+// DropNewest discards a newest checkpoint whose runs are corrupt. The previous checkpoint becomes the newest.
 func (s *Store) DropNewest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,7 +147,7 @@ func (s *Store) DropOlder() error {
 	return errors.Join(s.sweepDir(), s.fs.SyncDir(s.dir))
 }
 
-// Write publishes a checkpoint whose changes since the newest one records emits, each key at most once. After
+// Write publishes a checkpoint. records emits the changes since the newest checkpoint, each key at most once. After
 // vfs.ErrNoSpace the files of the attempt are removed, and Write may be called again.
 func (s *Store) Write(m Meta, records func(Emit) error) error {
 	err := s.write(m, records)
@@ -209,13 +211,13 @@ func (s *Store) sweepDir() error {
 	return nil
 }
 
-// Adopt publishes a checkpoint of another replica whose files were copied into this directory: manifest is the bytes of
-// its manifest. Replica becomes this replica's id. Older checkpoints are dropped.
+// Adopt publishes another replica's checkpoint, whose files were copied into this directory; manifest is its encoded
+// manifest. Meta.Replica is set to replica. Older checkpoints are dropped.
 func (s *Store) Adopt(manifest []byte, replica uint64) (*Snapshot, error) {
 	return s.AdoptAs(manifest, func(m *Meta) { m.Replica = replica })
 }
 
-// AdoptAs is Adopt for a replica that is more than another one's successor: alter changes what the checkpoint says.
+// AdoptAs is like Adopt, but lets alter change any of the checkpoint's metadata.
 func (s *Store) AdoptAs(manifest []byte, alter func(*Meta)) (*Snapshot, error) {
 	m, runs, err := decodeManifest(manifest)
 	if err != nil {
@@ -237,7 +239,7 @@ func (s *Store) AdoptAs(manifest []byte, alter func(*Meta)) (*Snapshot, error) {
 	return s.Newest(), nil
 }
 
-// Manifest returns the bytes that Adopt takes, and the files that they name.
+// Manifest returns the encoded manifest for Adopt, and the files that it references.
 func (p *Snapshot) Manifest() ([]byte, []File) {
 	files := make([]File, 0, len(p.runs))
 	for _, r := range p.runs {
@@ -265,10 +267,10 @@ func (p *Snapshot) Pin() (release func()) {
 	})
 }
 
-// Dir is where the files lie.
+// Dir returns the store's directory.
 func (s *Store) Dir() string { return s.dir }
 
-// sweep removes files that no kept or pinned checkpoint names. Failing to remove one costs space only.
+// sweep removes files that no kept or pinned checkpoint references. A failure only wastes space.
 func (s *Store) sweep(names []string) {
 	s.mu.Lock()
 	used := map[string]bool{}

@@ -95,7 +95,8 @@ func TestMetaSurvivesRestart(t *testing.T) {
 	}
 }
 
-// TestPowerLossAtEveryOperation: whatever operation the power fails at, the newest or the one before reads back whole.
+// TestPowerLossAtEveryOperation checks that after a power failure at any operation, the newest or the previous
+// checkpoint reads back intact.
 func TestPowerLossAtEveryOperation(t *testing.T) {
 	states := []map[string]string{{}, {"a": "1", "b": "2"}, {"a": "1", "b": "3", "c": "4"}, {"c": "4"}, {"c": "5", "d": "6"}}
 	deltas := []map[string]string{{}, {"a": "1", "b": "2"}, {"b": "3", "c": "4"}, {"a": "-", "b": "-"}, {"c": "5", "d": "6"}}
@@ -135,7 +136,7 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 	}
 }
 
-// TestEveryFlippedBitIsNoticed: a damaged manifest is passed over, a damaged run is reported by Verify.
+// TestEveryFlippedBitIsDetected checks that a corrupt manifest is skipped and a corrupt run is reported by Verify.
 func TestEveryFlippedBitIsNoticed(t *testing.T) {
 	build := func() *vfs.Memory {
 		fs := vfs.NewMemory()

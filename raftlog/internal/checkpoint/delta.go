@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// delta holds the records of a checkpoint until they are sorted. They lie in a few large chunks: there may be a hundred thousand of them.
+// delta buffers the records of a checkpoint until they are sorted. There may be a hundred thousand, so they are stored
+// in a few large chunks.
 type delta struct {
 	records []record
-	chunk   []byte // the newest
+	chunk   []byte // the current chunk
 }
 
-// record has a nil value where it was deleted.
+// record is a key and its value, which is nil for a deletion.
 type record struct{ key, value []byte }
 
 func (d *delta) add(key, value []byte) error {
@@ -23,7 +24,7 @@ func (d *delta) add(key, value []byte) error {
 	return nil
 }
 
-// keep returns a copy, which is never nil.
+// keep returns a copy of b, which is never nil.
 func (d *delta) keep(b []byte) []byte {
 	if d.chunk == nil || len(b) > cap(d.chunk)-len(d.chunk) {
 		d.chunk = make([]byte, 0, max(len(b), runBuffer))
@@ -33,7 +34,7 @@ func (d *delta) keep(b []byte) []byte {
 	return d.chunk[at:]
 }
 
-// writeDelta sorts what records emits and writes it as a run. An empty delta leaves no file.
+// writeDelta sorts the emitted records and writes them as a run. An empty delta creates no file.
 func (s *Store) writeDelta(index uint64, records func(Emit) error) (runInfo, error) {
 	var d delta
 	if err := records(d.add); err != nil || len(d.records) == 0 {
@@ -53,12 +54,13 @@ func (s *Store) writeDelta(index uint64, records func(Emit) error) (runInfo, err
 }
 
 const (
-	fewRecords = 32 // are sorted faster by comparing them
-	sortLevels = 8  // bound the work for keys that differ one at a time
+	fewRecords = 32 // up to this many records, a comparison sort is faster
+	sortLevels = 8  // limits the recursion if each level splits off only one key
 )
 
-// sortRecords sorts records whose keys agree in their first depth bytes, by the first byte in which they don't, and so on. spare is as long as
-// records. Keys of one table are long and begin alike, which makes a sort that compares them half of a checkpoint's cost.
+// sortRecords radix-sorts records whose keys share their first depth bytes, starting at the first byte that differs.
+// spare is as long as records. Keys of one table have long common prefixes, so a comparison sort would take half of a
+// checkpoint's time.
 func sortRecords(records, spare []record, depth, levels int) {
 	if len(records) <= fewRecords || levels == 0 {
 		slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
@@ -77,7 +79,7 @@ func sortRecords(records, spare []record, depth, levels int) {
 		}
 		return int(r.key[depth]) + 1
 	}
-	var next [1 + 256 + 1]int // where each bucket's next record goes
+	var next [1 + 256 + 1]int // next position in each bucket
 	for i := range records {
 		next[bucket(&records[i])+1]++
 	}

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Keys are made of few bytes, the least and the greatest among them, so that many begin alike or are the beginnings of others.
+// Keys use a small alphabet that includes the lowest and highest byte, so that many share a prefix or are prefixes of
+// others.
 func TestRecordsAreSorted(t *testing.T) {
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 0))

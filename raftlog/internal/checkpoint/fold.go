@@ -1,12 +1,13 @@
 package checkpoint
 
-// mostRuns is how many runs a checkpoint has at most. Whoever reads it has all of them open.
+// maxRuns limits the runs of a checkpoint, because a reader keeps all of them open.
 const mostRuns = 16
 
-// foldFrom returns the first of the runs that are to become one, or len(runs) if all stay.
+// mergeFrom returns the index of the first run to merge, or len(runs) if no merge is due.
 //
-// The first run is rewritten only when as much has been added as it holds. So a large state of which little changes costs little, and what is
-// deleted of it does leave the disk. Else a run is folded when the later ones outweigh it, which rewrites a record a few times at most.
+// The first run is rewritten only once as many bytes have been added as it holds. A large state with few changes is
+// therefore cheap, and deleted records still leave the disk eventually. Any other run is merged when the later runs
+// together exceed it, so a record is rewritten only a few times.
 func foldFrom(runs []runInfo, added int64) int {
 	if len(runs) < 2 {
 		return len(runs)
@@ -18,7 +19,7 @@ func foldFrom(runs []runInfo, added int64) int {
 		}
 	}
 	switch {
-	case max(later, added) > runs[0].bytes: // added does not know what came before a restart
+	case max(later, added) > runs[0].bytes: // added is reset by a restart
 		return 0
 	case len(runs) > mostRuns:
 		return from
@@ -26,7 +27,7 @@ func foldFrom(runs []runInfo, added int64) int {
 	return len(runs)
 }
 
-// fold merges some of the newest runs, or all, if that is due, and returns the runs that there are then.
+// compactRuns merges the newest runs, or all of them, if a merge is due, and returns the resulting runs.
 func (s *Store) fold(index uint64, runs []runInfo) ([]runInfo, error) {
 	from := foldFrom(runs, s.added)
 	if from == len(runs) {
@@ -37,7 +38,7 @@ func (s *Store) fold(index uint64, runs []runInfo) ([]runInfo, error) {
 		return nil, err
 	}
 	keep := Emit(w.add)
-	if from == 0 { // no run is left in which a deletion could hide anything
+	if from == 0 { // no older run remains, so tombstones can be dropped
 		keep, s.added = living(keep), 0
 	}
 	if err := s.merge(runs[from:], keep); err != nil {

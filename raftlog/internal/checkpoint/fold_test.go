@@ -56,7 +56,7 @@ func TestSmallChangesLeaveALargeStateWhereItIs(t *testing.T) {
 	}
 }
 
-// The same key changes again and again, so the later runs never outweigh the first.
+// The same key changes repeatedly, so the later runs never exceed the first.
 func TestDeletedRecordsLeaveTheDisk(t *testing.T) {
 	s := open(t, vfs.NewMemory())
 	deletions := largeState(t, s)

@@ -13,7 +13,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A manifest is: magic, the fields of Meta, the runs, and the CRC-32C of all that. See docs/format/checkpoint.md.
+// A manifest consists of the magic, the fields of Meta, the runs, and a CRC-32C of all of these. See
+// docs/format/checkpoint.md.
 const (
 	manifestMagic  = "DLCKPT01"
 	manifestSuffix = ".ckpt"
@@ -22,12 +23,12 @@ const (
 	maxManifest    = 1 << 20
 )
 
-// runInfo is what a manifest says of a run.
+// runInfo is a run's entry in a manifest.
 type runInfo struct {
 	name    string
 	bytes   int64
 	records uint64
-	crc     uint32 // of the whole file
+	crc     uint32 // checksum of the whole file
 }
 
 // ManifestName is the name of a checkpoint's manifest.
@@ -35,7 +36,7 @@ func ManifestName(index uint64) string { return manifestName(index) }
 
 func manifestName(index uint64) string { return fmt.Sprintf("%020d%s", index, manifestSuffix) }
 
-// noteSerial keeps run names unique across restarts: a run is named by its checkpoint's index and a serial number.
+// trackSerial keeps run names unique across restarts. A run is named by its checkpoint's index and a serial number.
 func (s *Store) noteSerial(name string) {
 	base, ok := strings.CutSuffix(strings.TrimSuffix(name, tempSuffix), runSuffix)
 	if !ok {
@@ -79,11 +80,11 @@ func encodeManifest(m Meta, runs []runInfo) []byte {
 
 func decodeManifest(b []byte) (m Meta, runs []runInfo, err error) {
 	if len(b) < len(manifestMagic)+4 || string(b[:len(manifestMagic)]) != manifestMagic {
-		return m, nil, fmt.Errorf("no manifest: %w", ErrDamaged)
+		return m, nil, fmt.Errorf("not a manifest: %w", ErrDamaged)
 	}
 	body, sum := b[:len(b)-4], binary.LittleEndian.Uint32(b[len(b)-4:])
 	if crc32c.Sum(body) != sum {
-		return m, nil, fmt.Errorf("manifest checksum is wrong: %w", ErrDamaged)
+		return m, nil, fmt.Errorf("manifest checksum mismatch: %w", ErrDamaged)
 	}
 	r := fields.Reader{Rest: body[len(manifestMagic):]}
 	copy(m.UID[:], r.Bytes(16))
@@ -98,12 +99,13 @@ func decodeManifest(b []byte) (m Meta, runs []runInfo, err error) {
 		}
 	}
 	if !r.Whole() {
-		return m, nil, fmt.Errorf("manifest fields do not fit: %w", ErrDamaged)
+		return m, nil, fmt.Errorf("malformed manifest: %w", ErrDamaged)
 	}
 	return m, runs, nil
 }
 
-// load reads one manifest and sees that its runs exist with the right length. Their contents are checked when read.
+// load reads one manifest and checks that its runs exist with the right size. Their contents are verified when they are
+// read.
 func (s *Store) load(name string) (*Snapshot, error) {
 	full := path.Join(s.dir, name)
 	b, err := vfs.ReadFile(s.fs, full, maxManifest)
@@ -118,7 +120,7 @@ func (s *Store) load(name string) (*Snapshot, error) {
 		return nil, fmt.Errorf("%s: %w", full, err)
 	}
 	if manifestName(m.Index) != name {
-		return nil, fmt.Errorf("%s: holds index %d: %w", full, m.Index, ErrDamaged)
+		return nil, fmt.Errorf("%s: unexpected index %d: %w", full, m.Index, ErrDamaged)
 	}
 	for _, r := range runs {
 		size, err := s.fs.Size(path.Join(s.dir, r.name))
@@ -126,7 +128,7 @@ func (s *Store) load(name string) (*Snapshot, error) {
 			return nil, fmt.Errorf("%s: %w", full, err)
 		}
 		if size != r.bytes {
-			return nil, fmt.Errorf("%s: run %s has %d bytes, not %d: %w", full, r.name, size, r.bytes, ErrDamaged)
+			return nil, fmt.Errorf("%s: run %s has %d bytes, expected %d: %w", full, r.name, size, r.bytes, ErrDamaged)
 		}
 	}
 	return &Snapshot{Meta: m, store: s, runs: runs, bytes: int64(len(b))}, nil

@@ -15,14 +15,14 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A run is: magic, then records in ascending key order: uvarint key length, uvarint value length + 1 (0: deleted), key,
-// value. The manifest holds its length, record count and CRC-32C.
+// A run consists of the magic and records in ascending key order: uvarint key length, uvarint value length + 1 (0 for a
+// tombstone), key, value. The manifest holds the run's size, record count and CRC-32C.
 const (
 	runMagic    = "DLRUN001"
 	maxKeyBytes = 1 << 16
 	maxValue    = 64 << 20
 	runBuffer   = 64 << 10
-	syncEvery   = 8 << 20 // keeps the disk's write-back even while a large run is written
+	syncEvery   = 8 << 20 // smooths disk write-back while a large run is written
 )
 
 // runWriter writes one run file.
@@ -49,7 +49,7 @@ func (s *Store) newRun(index uint64) (*runWriter, error) {
 
 func (w *runWriter) add(key, value []byte) error {
 	if len(key) > maxKeyBytes || len(value) > maxValue {
-		return fmt.Errorf("record of %d and %d bytes is too large", len(key), len(value))
+		return fmt.Errorf("record too large: %d key bytes and %d value bytes", len(key), len(value))
 	}
 	w.buf = binary.AppendUvarint(w.buf, uint64(len(key)))
 	if value == nil {
@@ -89,13 +89,13 @@ func (w *runWriter) finish() (runInfo, error) {
 
 func (w *runWriter) abandon(err error) error { return errors.Join(err, w.f.Close()) }
 
-// Records yields every live record in key order. Damage in a run is an error that wraps ErrDamaged, and may come only
-// after the last record: see Verify.
+// Records yields every live record in key order. A corrupt run causes an error that wraps ErrCorrupt, possibly only
+// after the last record; see Verify.
 func (p *Snapshot) Records(yield func(key, value []byte) error) error {
 	return p.store.merge(p.runs, living(func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) }))
 }
 
-// living passes on all records but deletions.
+// skipTombstones passes on all records except tombstones.
 func living(yield Emit) Emit {
 	return func(key, value []byte) error {
 		if value == nil {
@@ -105,7 +105,8 @@ func living(yield Emit) Emit {
 	}
 }
 
-// merge yields the records of runs, deletions too, where a later run wins. Key and value are valid until yield returns.
+// merge yields the records of runs, including tombstones; for equal keys, the later run wins. Key and value are valid
+// until yield returns.
 func (s *Store) merge(runs []runInfo, yield Emit) error {
 	cursors := make([]*cursor, 0, len(runs))
 	defer func() {
@@ -145,7 +146,8 @@ func (s *Store) merge(runs []runInfo, yield Emit) error {
 	}
 }
 
-// leastTwo returns the cursors with the least keys, or nil. At equal keys the later run comes first.
+// smallestTwo returns the two cursors with the smallest keys; either may be nil. For equal keys, the later run comes
+// first.
 func leastTwo(cursors []*cursor) (least, second *cursor) {
 	for _, c := range cursors {
 		switch {
@@ -159,15 +161,15 @@ func leastTwo(cursors []*cursor) (least, second *cursor) {
 	return least, second
 }
 
-// cursor reads a run from start to end and checks it.
+// cursor reads and verifies a run from start to end.
 type cursor struct {
 	info       runInfo
 	f          vfs.File
 	r          *bufio.Reader
 	sum        hash.Hash32
 	left       uint64
-	key, value []byte // until the next record is read
-	memory     []byte // for a record that the reader does not have in one piece
+	key, value []byte // valid until the next record is read
+	memory     []byte // for a record that is not contiguous in the reader's buffer
 	done       bool
 }
 
@@ -194,26 +196,26 @@ func (c *cursor) next() error {
 	if c.left == 0 {
 		c.done = true
 		if _, err := c.r.ReadByte(); err != io.EOF {
-			return c.damaged("is longer than its records")
+			return c.damaged("has trailing bytes")
 		}
 		if c.sum.Sum32() != c.info.crc {
-			return c.damaged("has a wrong checksum")
+			return c.damaged("has a checksum mismatch")
 		}
 		return nil
 	}
 	c.left--
-	head, err := c.r.Peek(2 * binary.MaxVarintLen64) // less at the end of the run
+	head, err := c.r.Peek(2 * binary.MaxVarintLen64) // shorter at the end of the run
 	keyLen, n := binary.Uvarint(head)
 	valueLen, m := binary.Uvarint(head[max(n, 0):])
 	if n <= 0 || m <= 0 || keyLen > maxKeyBytes || valueLen > maxValue+1 || err != nil && err != io.EOF {
-		return c.damaged("has a bad record header")
+		return c.damaged("has an invalid record header")
 	}
 	if int64(valueLen) > c.info.bytes {
-		return c.damaged("claims a value longer than itself")
+		return c.damaged("has a value length that exceeds the file size")
 	}
 	whole, err := c.read(n + m + int(keyLen+max(valueLen, 1)-1))
 	if err != nil {
-		return c.damaged("ends in a record")
+		return c.damaged("ends in a truncated record")
 	}
 	c.key, c.value = whole[n+m:][:keyLen], nil
 	if valueLen > 0 {
@@ -222,7 +224,7 @@ func (c *cursor) next() error {
 	return nil
 }
 
-// read returns the next bytes, which are there until the reader is used again.
+// read returns the next size bytes, which are valid until the next read.
 func (c *cursor) read(size int) ([]byte, error) {
 	if size > c.r.Buffered() {
 		c.memory = slices.Grow(c.memory[:0], size)[:size]
@@ -234,12 +236,12 @@ func (c *cursor) read(size int) ([]byte, error) {
 	return b, err
 }
 
-// Verify reads the whole checkpoint and reports damage, so that Records can then be trusted.
+// Verify reads the whole checkpoint and reports corruption, so that Records can then be trusted.
 func (p *Snapshot) Verify() error {
 	return p.store.merge(p.runs, func([]byte, []byte) error { return nil })
 }
 
-// checkRun reads a whole run.
+// checkRun verifies a whole run.
 func (s *Store) checkRun(info runInfo) error {
 	return s.merge([]runInfo{info}, func([]byte, []byte) error { return nil })
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Survey is the state of a directory of checkpoints.
+// Inventory describes the checkpoints in a directory.
 type Survey struct {
 	Intact []*Snapshot // newest first
-	// Of the newest manifest that is intact itself, whatever its runs are like; nil if there is none.
+	// Newest is the metadata of the newest intact manifest, whether or not its runs are intact; nil if there is none.
 	Newest  *Meta
 	Damaged []error
 
@@ -19,7 +19,7 @@ type Survey struct {
 	names []string
 }
 
-// TakeSurvey reads every checkpoint in dir and changes nothing.
+// TakeInventory reads every checkpoint in dir without modifying anything.
 func TakeSurvey(fs vfs.FS, dir string) (*Survey, error) {
 	names, err := fs.List(dir)
 	if err != nil {

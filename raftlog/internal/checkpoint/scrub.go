@@ -43,7 +43,8 @@ func (s *Store) VerifyFile(fs vfs.FS, name string) error {
 	return nil
 }
 
-// Rewrite publishes a checkpoint of all live records that shares no file with earlier ones, and drops those.
+// Rewrite publishes a checkpoint of all live records that shares no file with earlier checkpoints, and drops those
+// checkpoints.
 func (s *Store) Rewrite(m Meta, records func(Emit) error) error {
 	run, err := s.writeDelta(m.Index, records)
 	if err != nil {

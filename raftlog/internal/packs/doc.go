@@ -1,13 +1,13 @@
-// Package packs keeps what is left of segments that went: the few commands of theirs that somebody still needs.
+// Package packs stores the few commands of deleted segments that are still live.
 //
-// A pack is a file that is written once and named after the segment. Its commands keep the places that they had in the
-// segment, so whoever knows where a command lay finds it here. A pack can be written anew with less in it, and dropped.
+// A pack is an immutable file named after its segment. Its commands keep the offsets that they had in the segment, so
+// existing locations stay valid. A pack can be replaced by a smaller one, or dropped.
 //
-//	set, err := packs.Open(fs, dir, uid)
-//	err = set.Write(info, fill, func() error { return nil }) // fill adds commands, in the order of the segment
-//	err = set.ReadAt(sequence, offset, buf)                  // offset is that in the segment's file
+//	set, err := packs.Open(fs, dir, uid, mergedDir)
+//	err = set.Write(info, fill, func() error { return nil }) // fill adds commands in segment order
+//	err = set.ReadAt(sequence, offset, buf)                  // offset in the original segment file
 //	err = set.Scan(sequence, from, to, func(c *packs.Command) error { ... })
 //	err = set.Drop(sequence)
 //
-// It does not know what a command means, nor who needs it. The bytes stand in docs/format/pack.md.
+// The package does not interpret commands or decide which are live. The format is described in docs/format/pack.md.
 package packs

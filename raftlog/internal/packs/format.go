@@ -9,60 +9,60 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// A pack is a header block, the commands one behind the other, pages of the table that says where they lie, and the first
-// row of each page. All checksums are seeded with the log's uid and the segment's number.
+// A pack consists of a header block, the commands, the pages of a table that locates them, and a summary with the first
+// row of each page. All checksums are seeded with the log's uid and the segment's sequence number.
 const (
 	magic         = "DUOLOGPK"
 	formatVersion = 1
 	headerBytes   = 4096
-	commandBytes  = 44 // in front of a command's own bytes
+	commandBytes  = 44 // size of a command header
 	rowBytes      = 16
 	pageBytes     = 4096
 	pageRows      = (pageBytes - 4) / rowBytes
-	firstBytes    = 8 // of a page, in the summary
+	firstBytes    = 8 // size of a page's entry in the summary
 )
 
 var le = binary.LittleEndian
 
 var (
-	// ErrDamaged says that a pack does not hold what was written.
-	ErrDamaged = errors.New("pack is damaged")
-	// ErrMissing says that there is no pack of the segment, or that it does not hold what was asked for.
-	ErrMissing = errors.New("not in a pack")
-	// ErrPinned says that a pack is being copied to another replica and can't change now.
+	// ErrCorrupt means that a pack's content is corrupt.
+	ErrDamaged = errors.New("pack is corrupt")
+	// ErrMissing means that the segment has no pack, or that the pack lacks the requested data.
+	ErrMissing = errors.New("not found in any pack")
+	// ErrPinned means that a pack cannot be changed because it is being copied to another replica.
 	ErrPinned = errors.New("pack is being copied")
-	// ErrTooLarge says that what is left of a segment does not fit into a pack.
-	ErrTooLarge = errors.New("too much is left of the segment for a pack")
+	// ErrTooLarge means that a segment's live commands do not fit in a pack.
+	ErrTooLarge = errors.New("live data of the segment exceeds the maximum pack size")
 )
 
-// Info describes a pack, and the segment that it stands for.
+// Info describes a pack and the segment that it replaces.
 type Info struct {
 	Sequence            uint64
-	First, Last         uint64 // indexes of the segment's entries
-	FirstTime, LastTime int64  // their log time, ms
+	First, Last         uint64 // index range of the segment's entries
+	FirstTime, LastTime int64  // log time of those entries, in ms
 	Commands            uint64
-	Bytes               int64  // of the file; in a merged pack, of what it has of the segment
+	Bytes               int64  // file size; in a merged pack, this segment's share
 	Kept                int64  // bytes of the commands
-	Merged              uint64 // number of the merged pack; 0: the segment has one of its own
+	Merged              uint64 // number of the merged pack; 0 if the segment has its own pack
 }
 
-// Command is one command that was kept.
+// Command is one retained command.
 type Command struct {
 	Segment       uint64 // set by readers
 	Index, Term   uint64
 	Time          int64  // log time of its entry
-	Offset        uint32 // of its first byte in the segment's file
-	Note          uint32 // the owner's
-	Order         uint64 // the owner's: merged packs are sorted by it
+	Offset        uint32 // offset of its first byte in the segment file
+	Note          uint32 // defined by the caller
+	Order         uint64 // defined by the caller; sort key in merged packs
 	Kind, Version uint8
-	Head          int    // how many of Bytes are its head
-	Bytes         []byte // valid during the call
+	Head          int    // length of the head within Bytes
+	Bytes         []byte // valid only during the callback
 }
 
 type header struct {
 	Info
 	uid   [16]byte
-	table int64 // where the pages begin
+	table int64 // offset of the table pages
 }
 
 func (h *header) pages() int64 { return (int64(h.Commands) + pageRows - 1) / pageRows }
@@ -88,11 +88,11 @@ func decodeHeader(b []byte, size int64) (header, error) {
 	h := header{}
 	switch {
 	case len(b) < headerBytes || string(b[:8]) != magic:
-		return h, errors.New("it does not begin like a pack")
+		return h, errors.New("invalid pack magic")
 	case le.Uint32(b[headerBytes-4:]) != crc32c.Sum(b[:headerBytes-4]):
-		return h, errors.New("the header does not match its checksum")
+		return h, errors.New("header checksum mismatch")
 	case le.Uint32(b[8:]) != formatVersion:
-		return h, fmt.Errorf("format version %d is not known", le.Uint32(b[8:]))
+		return h, fmt.Errorf("unknown format version %d", le.Uint32(b[8:]))
 	}
 	copy(h.uid[:], b[16:])
 	v := func(i int) uint64 { return le.Uint64(b[32+8*i:]) }
@@ -101,12 +101,12 @@ func decodeHeader(b []byte, size int64) (header, error) {
 	}
 	h.table = int64(v(6))
 	if h.Kept = h.table - headerBytes - commandBytes*int64(h.Commands); h.Commands > math.MaxUint32 || h.table < headerBytes || h.table > math.MaxUint32 || h.Kept < 0 || h.size() != size {
-		return h, fmt.Errorf("it has %d bytes, its table needs others", size)
+		return h, fmt.Errorf("file size %d does not match the header", size)
 	}
 	return h, nil
 }
 
-// seed starts the checksums of a pack's parts, so that those of another pack don't pass.
+// seed returns the checksum seed of a pack, so that data from another pack fails verification.
 func (h *header) seed() uint32 { return crc32c.Sum(h.uid[:], le.AppendUint64(nil, h.Sequence)) }
 
 func (c *Command) encode(seed uint32) []byte {
@@ -123,7 +123,7 @@ func (c *Command) encode(seed uint32) []byte {
 	return b
 }
 
-// decode reads what stands in front of a command's bytes; the checksum is that of both.
+// decode parses a command header. The returned checksum covers the header and the command's bytes.
 func (c *Command) decode(b []byte) (length, sum uint32) {
 	c.Kind, c.Version, c.Head = b[4], b[5], int(le.Uint16(b[6:]))
 	c.Index, c.Term, c.Time = le.Uint64(b[8:]), le.Uint64(b[16:]), int64(le.Uint64(b[24:]))
@@ -131,12 +131,12 @@ func (c *Command) decode(b []byte) (length, sum uint32) {
 	return le.Uint32(b[40:]), le.Uint32(b)
 }
 
-// row says where a command lies.
+// row is a command's entry in the table.
 type row struct {
-	entry  uint32 // index less the segment's first
-	offset uint32 // in the segment's file
+	entry  uint32 // index relative to the segment's first entry
+	offset uint32 // offset in the segment file
 	length uint32
-	at     uint32 // in the pack, of what stands in front of the bytes
+	at     uint32 // offset of the command header in the pack
 }
 
 func (r *row) put(b []byte) {
@@ -152,7 +152,7 @@ func getRow(b []byte) row {
 
 func (r *row) end() int64 { return int64(r.offset) + int64(r.length) }
 
-// sealPage puts the checksum behind a page's rows.
+// sealPage writes the checksum after a page's rows.
 func sealPage(seed uint32, number int64, page []byte) {
 	le.PutUint32(page[pageBytes-4:], pageSum(seed, number, page))
 }

@@ -10,14 +10,15 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Kept is what a pack has of one segment, as an inspector finds it.
+// PackedSegment is one segment's data in a pack, as found by List.
 type Kept struct {
 	Info
 	File   string
 	merged bool
 }
 
-// List finds the packs in a directory, and the merged ones in another, by segments. It changes nothing. Damaged are those that can't be read.
+// List lists, by segment, the packs in dir and the merged packs in mergedDir, without modifying them. corrupt holds the
+// errors of unreadable packs.
 func List(fs vfs.FS, dir, mergedDir string, uid [16]byte) (kept []Kept, damaged []error, err error) {
 	names, err := Files(fs, dir)
 	if err != nil {
@@ -54,7 +55,7 @@ func List(fs vfs.FS, dir, mergedDir string, uid [16]byte) (kept []Kept, damaged 
 	return kept, damaged, nil
 }
 
-// Check reads every command of the segment. Visit may be nil.
+// Check verifies every command of the segment. visit may be nil.
 func (k *Kept) Check(fs vfs.FS, uid [16]byte, visit func(*Command) error) error {
 	if !k.merged {
 		_, err := Check(fs, k.File, uid, visit)
@@ -78,7 +79,7 @@ func (k *Kept) Check(fs vfs.FS, uid [16]byte, visit func(*Command) error) error 
 		return visit(c)
 	})
 	if err == nil && n != k.Commands {
-		err = open.Damaged("it has %d commands of segment %d, %d were written", n, k.Sequence, k.Commands)
+		err = open.Damaged("found %d commands of segment %d, expected %d", n, k.Sequence, k.Commands)
 	}
 	return err
 }

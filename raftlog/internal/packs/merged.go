@@ -16,28 +16,29 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A merged pack has what is left of several segments that lay side by side. Its commands are sorted by their owner's order, in runs of
-// runBytes, so that who reads what belongs together reads on in the file. The table finds a command by its place in its segment.
+// A merged pack holds the live commands of several adjacent segments. They are sorted by Command.Order in runs of
+// runBytes, so that related commands can be read sequentially. The table locates a command by its original position in
+// its segment.
 const (
 	mergedMagic   = "DUOLOGMP"
 	mergedVersion = 1
 
-	mergedCommand = 60 // in front of a command's bytes
+	mergedCommand = 60 // size of a command header
 	mergedRow     = 24
 
-	// Overhead is what a command takes in a merged pack in addition to its own bytes.
+	// Overhead is the per-command overhead in a merged pack, in bytes.
 	Overhead      = mergedCommand + mergedRow
-	mergedNote    = 24 // before the segments
+	mergedNote    = 24 // size of the note's header, before the segment list
 	mergedSegment = 64
 	runBytes      = 32 << 20
 )
 
-// merged is a merged pack that counts.
+// merged is a published merged pack.
 type merged struct {
 	*sealed.Content
-	from, to uint64 // all packs of these segments are replaced by it, also of those of which nothing is left
+	from, to uint64 // it replaces the packs of all these segments, including those with no live commands
 	infos    []Info
-	page     atomic.Pointer[mergedPage] // that was read last: who reads on finds most rows there
+	page     atomic.Pointer[mergedPage] // the last page read; sequential readers find most rows there
 }
 
 type mergedPage struct {
@@ -45,11 +46,11 @@ type mergedPage struct {
 	rows   []byte
 }
 
-// place says where a command lies.
+// mergedEntry is a command's entry in the table of a merged pack.
 type place struct {
-	segment        uint32 // its number less from
+	segment        uint32 // sequence number relative to from
 	offset, length uint32
-	entry          uint32 // index less the segment's first
+	entry          uint32 // index relative to the segment's first entry
 	at             uint64
 }
 
@@ -64,7 +65,7 @@ func getPlace(b []byte) place {
 
 func (p *place) end() int64 { return int64(p.offset) + int64(p.length) }
 
-// encodeMerged writes what stands in front of a command's bytes.
+// encodeMerged appends the command's header to b.
 func (c *Command) encodeMerged(b []byte, seed uint32) []byte {
 	at := len(b)
 	b = le.AppendUint16(append(b, 0, 0, 0, 0, c.Kind, c.Version), uint16(c.Head))
@@ -84,7 +85,7 @@ func (c *Command) decodeMerged(b []byte) {
 	c.Bytes = b[mergedCommand:]
 }
 
-// note writes which segments the pack stands for.
+// note encodes the list of segments that the pack replaces.
 func (m *merged) note() []byte {
 	b := le.AppendUint64(le.AppendUint64(le.AppendUint64(nil, mergedVersion), m.from), m.to)
 	for _, i := range m.infos {
@@ -98,10 +99,10 @@ func (m *merged) note() []byte {
 func newMerged(c *sealed.Content) (*merged, error) {
 	b := c.Note
 	if len(b) < mergedNote || (len(b)-mergedNote)%mergedSegment != 0 || c.RowBytes != mergedRow {
-		return nil, c.Damaged("its note has %d bytes", len(b))
+		return nil, c.Damaged("invalid note size %d", len(b))
 	}
 	if v := le.Uint64(b); v != mergedVersion {
-		return nil, c.Damaged("format version %d is not known", v)
+		return nil, c.Damaged("unknown format version %d", v)
 	}
 	m := &merged{Content: c, from: le.Uint64(b[8:]), to: le.Uint64(b[16:])}
 	next, commands := m.from, uint64(0)
@@ -112,35 +113,35 @@ func newMerged(c *sealed.Content) (*merged, error) {
 			Merged: c.Number,
 		}
 		if i.Sequence < next || i.Sequence > m.to || i.Sequence-m.from > math.MaxUint32 {
-			return nil, c.Damaged("segment %d is not one of %d to %d", i.Sequence, m.from, m.to)
+			return nil, c.Damaged("segment %d is out of order or outside the range %d to %d", i.Sequence, m.from, m.to)
 		}
 		next, commands = i.Sequence+1, commands+i.Commands
 		m.infos = append(m.infos, i)
 	}
 	if commands != uint64(c.Rows) {
-		return nil, c.Damaged("its segments have %d commands, its table has %d", commands, c.Rows)
+		return nil, c.Damaged("segments have %d commands, but the table has %d", commands, c.Rows)
 	}
 	return m, nil
 }
 
-// mergeWriter makes a merged pack.
+// mergeWriter writes a merged pack.
 type mergeWriter struct {
 	out    *sealed.Writer
 	pack   *merged
-	info   int // of pack.infos, that of the last command
+	info   int // index in pack.infos of the last command's segment
 	run    []waiting
-	arena  []byte // of run's bytes
+	arena  []byte // backs the commands in run
 	places []place
 	front  []byte
 }
 
-// waiting is a command of the run that is being gathered.
+// pendingCommand is a command of the run being buffered.
 type waiting struct {
 	Command
 	place
 }
 
-// add takes a command. They come segment after segment, in the order in which they lay there.
+// add adds a command. Commands must be added in order of segment and offset.
 func (w *mergeWriter) add(c *Command) error {
 	infos := w.pack.infos
 	for w.info < len(infos)-1 && infos[w.info].Sequence < c.Segment {
@@ -148,7 +149,7 @@ func (w *mergeWriter) add(c *Command) error {
 	}
 	info := &infos[w.info]
 	if info.Sequence != c.Segment || c.Index < info.First || c.Index > info.Last || c.Index-info.First > math.MaxUint32 {
-		return fmt.Errorf("a command of entry %d in segment %d comes out of order", c.Index, c.Segment)
+		return fmt.Errorf("command of entry %d in segment %d is out of order", c.Index, c.Segment)
 	}
 	info.Commands++
 	info.Bytes += int64(mergedCommand + mergedRow + len(c.Bytes))
@@ -166,7 +167,7 @@ func (w *mergeWriter) add(c *Command) error {
 	return nil
 }
 
-// flush writes a run, in order.
+// flush sorts and writes a run.
 func (w *mergeWriter) flush() error {
 	slices.SortStableFunc(w.run, func(a, b waiting) int { return cmp.Compare(a.Order, b.Order) })
 	for i := range w.run {
@@ -174,7 +175,7 @@ func (w *mergeWriter) flush() error {
 		c.at = uint64(w.out.Bytes())
 		w.places = append(w.places, c.place)
 		w.front = c.encodeMerged(w.front[:0], w.out.Seed())
-		_, _ = w.out.Write(w.front) // the next one tells of an error
+		_, _ = w.out.Write(w.front) // the next Write returns any error
 		if _, err := w.out.Write(c.Bytes); err != nil {
 			return err
 		}
@@ -192,13 +193,13 @@ func (w *mergeWriter) finish(publish func() error) error {
 	if err != nil {
 		return errors.Join(err, w.out.Abort())
 	}
-	slices.SortFunc(w.places, func(a, b place) int { // a command may have no bytes
+	slices.SortFunc(w.places, func(a, b place) int { // a command may be empty
 		return cmp.Or(cmp.Compare(a.segment, b.segment), cmp.Compare(a.offset, b.offset), cmp.Compare(a.length, b.length))
 	})
 	rows := make([]byte, 0, len(w.places)*mergedRow)
 	for i := range w.places {
 		if i > 0 && w.places[i-1].segment == w.places[i].segment && w.places[i-1].end() > int64(w.places[i].offset) {
-			return errors.Join(fmt.Errorf("two commands lie at byte %d of a segment", w.places[i].offset), w.out.Abort())
+			return errors.Join(fmt.Errorf("two commands overlap at segment offset %d", w.places[i].offset), w.out.Abort())
 		}
 		rows = w.places[i].append(rows)
 	}
@@ -206,8 +207,8 @@ func (w *mergeWriter) finish(publish func() error) error {
 	return err
 }
 
-// Merge makes one pack for several segments that lay side by side, of what fill adds, in place of all packs from the first to the last of them.
-// Publish is as in Write. With nothing added there is no pack.
+// Merge writes one pack for several adjacent segments from the commands that fill adds. It replaces all packs from the
+// first to the last of those segments. publish is as in Write. If nothing is added, no pack is written.
 func (s *Set) Merge(infos []Info, fill func(add func(*Command) error) error, publish func() error) error {
 	if s.pinned() {
 		return ErrPinned
@@ -240,13 +241,13 @@ func (s *Set) Merge(infos []Info, fill func(add func(*Command) error) error, pub
 	return s.replace(m)
 }
 
-// replace has a merged pack count, and removes what it replaces.
+// replace activates a merged pack and removes the packs that it replaces.
 func (s *Set) replace(m *merged) error {
 	old, err := s.cover(m)
-	return errors.Join(s.files.Remove(old...), err) // without mu: it syncs the log, and readers must not wait for that
+	return errors.Join(s.files.Remove(old...), err) // without mu: Remove syncs the log, which must not block readers
 }
 
-// cover has a merged pack count, and returns the merged packs that it replaces.
+// activate activates a merged pack and returns the merged packs that it replaces.
 func (s *Set) cover(m *merged) ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -268,7 +269,7 @@ func (s *Set) cover(m *merged) ([]string, error) {
 	for _, home := range s.home {
 		used[home.Name] = true
 	}
-	// While they are opened, newer ones are not looked at yet.
+	// During Open, newer merged packs have not been loaded yet.
 	old := slices.DeleteFunc(s.files.Names(), func(name string) bool { return used[name] || m.Content != nil && name > m.Name })
 	s.handles.Forget(old...)
 	return old, s.sweep()
@@ -288,7 +289,7 @@ func (s *Set) sweep() error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// mergedHandle is a merged pack that is open.
+// mergedHandle is an open merged pack.
 type mergedHandle struct {
 	*sealed.Handle
 	pack *merged
@@ -308,7 +309,7 @@ func (h mergedHandle) row(i int64) (place, error) {
 	return getPlace(page.rows[i%h.PerPage()*mergedRow:]), nil
 }
 
-// search finds the first row that is not before something.
+// search returns the first row for which before is false.
 func (h mergedHandle) search(before func(*place) bool) (int64, error) {
 	page := int64(sort.Search(int(h.Pages()), func(i int) bool { p := getPlace(h.Summary[i*mergedRow:]); return !before(&p) })) - 1
 	if page < 0 {
@@ -324,7 +325,7 @@ func (h mergedHandle) search(before func(*place) bool) (int64, error) {
 	return first + int64(n), failed
 }
 
-// readAt is Set.ReadAt.
+// readAt implements Set.ReadAt.
 func (h mergedHandle) readAt(sequence uint64, offset int64, buf []byte) error {
 	segment, end := uint32(sequence-h.pack.from), offset+int64(len(buf))
 	i, err := h.search(func(p *place) bool { return p.segment < segment || p.segment == segment && p.end() <= offset })
@@ -356,7 +357,7 @@ func (h mergedHandle) readAt(sequence uint64, offset int64, buf []byte) error {
 	return nil
 }
 
-// scan is Set.Scan.
+// scan implements Set.Scan.
 func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) error) error {
 	if from > info.Last || to < info.First {
 		return nil
@@ -376,14 +377,14 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 			return nil
 		}
 		if buf = slices.Grow(buf[:0], mergedCommand+int(p.length))[:mergedCommand+int(p.length)]; int64(p.at)+int64(len(buf)) > h.Body {
-			return h.Damaged("the command at byte %d has %d bytes", p.at, p.length)
+			return h.Damaged("command at byte %d has invalid length %d", p.at, p.length)
 		}
 		c, err := h.command(buf, int64(p.at))
 		if err != nil {
 			return err
 		}
 		if c.Segment != info.Sequence || c.Offset != p.offset || c.Index != info.First+uint64(p.entry) {
-			return h.Damaged("its table has another command at byte %d", p.at)
+			return h.Damaged("table does not match the command at byte %d", p.at)
 		}
 		if err := visit(&c); err != nil {
 			return err
@@ -392,16 +393,16 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 	return nil
 }
 
-// command reads a whole command, whose size buf has.
+// command reads and verifies a whole command of len(buf) bytes.
 func (h mergedHandle) command(buf []byte, at int64) (c Command, err error) {
 	if err := h.ReadOn(buf, at); err != nil {
 		return c, err
 	}
 	if int(le.Uint32(buf[48:])) != len(buf)-mergedCommand || crc32c.Update(h.Seed, buf[4:]) != le.Uint32(buf) {
-		return c, h.Damaged("the command at byte %d does not match its checksum", at)
+		return c, h.Damaged("checksum mismatch in command at byte %d", at)
 	}
 	if c.decodeMerged(buf); c.Head > len(c.Bytes) {
-		return c, h.Damaged("the command at byte %d has a head of %d bytes", at, c.Head)
+		return c, h.Damaged("command at byte %d has invalid head length %d", at, c.Head)
 	}
 	return c, nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// segmentsOf makes the commands of several segments, with orders as queues would have them.
+// segmentsOf generates the commands of several segments, with sort keys like those of queues.
 func segmentsOf(r *rand.Rand, first uint64, n, commands int) (infos []Info, all [][]Command) {
 	for i := range n {
 		info, some := sample(r, commands)
@@ -40,7 +40,7 @@ func merge(s *Set, infos []Info, all [][]Command) error {
 	}, func() error { return nil })
 }
 
-// checkAll compares the packs of all segments with what should be in them. A segment of which nothing is left has none.
+// checkAll compares the packs of all segments with their expected content. A segment without live commands has no pack.
 func checkAll(s *Set, infos []Info, all [][]Command) error {
 	have := s.Packs()
 	for i, info := range infos {
@@ -55,7 +55,7 @@ func checkAll(s *Set, infos []Info, all [][]Command) error {
 		err := s.Scan(info.Sequence, 0, 1<<62, func(c *Command) error {
 			want := all[i][next]
 			if s.home[info.Sequence] == nil {
-				want.Order = 0 // packs of one segment don't know it
+				want.Order = 0 // single-segment packs do not store it
 			}
 			if fmt.Sprint(*c) != fmt.Sprint(want) {
 				return fmt.Errorf("command %d of segment %d is %+v", next, info.Sequence, c)
@@ -82,7 +82,7 @@ func checkAll(s *Set, infos []Info, all [][]Command) error {
 	return nil
 }
 
-// TestMerged puts packs together, and again with less in them, and reads all as it lay in the segments.
+// TestMerged merges packs, merges them again with fewer commands, and reads everything back at its segment offsets.
 func TestMerged(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{1, 10, 500} {
@@ -102,7 +102,7 @@ func TestMerged(t *testing.T) {
 			for _, commands := range all {
 				readBack(t, r, s, commands, n)
 			}
-			if m.to-m.from == 5 { // less is needed, and of one segment nothing
+			if m.to-m.from == 5 { // fewer live commands, and none in one segment
 				for i := range all {
 					all[i] = slices.DeleteFunc(slices.Clone(all[i]), func(Command) bool { return i == 1 || r.IntN(3) == 0 })
 				}
@@ -149,8 +149,8 @@ func readBack(t *testing.T, r *rand.Rand, s *Set, commands []Command, n int) {
 	}
 }
 
-// TestMergedInPart: what a pack has of other segments than those that are merged again stays, also after a restart. So it is when a crash kept the
-// log from dropping the last segments of a pack.
+// TestPartialRemerge checks that merging some of a pack's segments again keeps its other segments, also after a
+// restart. This happens when a crash kept the log from dropping a pack's last segments.
 func TestMergedInPart(t *testing.T) {
 	fs := vfs.NewMemory()
 	s, err := open(fs)
@@ -169,7 +169,7 @@ func TestMergedInPart(t *testing.T) {
 	}
 }
 
-// TestMergedIsSorted: what belongs together lies together.
+// TestMergedIsSorted checks that commands with the same sort key are contiguous.
 func TestMergedIsSorted(t *testing.T) {
 	s, err := open(vfs.NewMemory())
 	must.OK(t, err)
@@ -194,8 +194,8 @@ func TestMergedIsSorted(t *testing.T) {
 	}
 }
 
-// TestMergedPowerLoss fails every operation of merging two packs and a segment, and of merging again with less: all that is needed is there, in
-// the old packs or in the new one.
+// TestMergedPowerLoss fails every operation of merging two packs and a segment, and of merging again with fewer
+// commands. All live commands must survive, in the old packs or the new one.
 func TestMergedPowerLoss(t *testing.T) {
 	infos, all := segmentsOf(rand.New(rand.NewPCG(3, 4)), 7, 3, 10)
 	less := [][]Command{all[0][2:5], nil, all[2][:3]}
@@ -228,7 +228,7 @@ func TestMergedPowerLoss(t *testing.T) {
 	}
 }
 
-// TestMergedDamage flips bits everywhere: a command is never shown damaged.
+// TestMergedCorruption flips bits everywhere and checks that no corrupt command is returned.
 func TestMergedDamage(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	infos, all := segmentsOf(r, 7, 2, 40)
@@ -253,7 +253,7 @@ func TestMergedDamage(t *testing.T) {
 	}
 }
 
-// TestMergedWhilePinned: packs that are being copied stay, also if a copy began while they were merged.
+// TestMergedWhilePinned checks that packs being copied are kept, even if the copy started during the merge.
 func TestMergedWhilePinned(t *testing.T) {
 	infos, all := segmentsOf(rand.New(rand.NewPCG(5, 4)), 7, 2, 10)
 	fs := vfs.NewMemory()

@@ -22,7 +22,7 @@ func open(fs vfs.FS) (*Set, error) {
 	return Open(fs, "packs", testUID, files)
 }
 
-// sample is a segment's commands, at random distances.
+// sample generates a segment's commands, with random gaps between them.
 func sample(r *rand.Rand, n int) (Info, []Command) {
 	info := Info{Sequence: 7, First: 100, Last: 99, FirstTime: 5, LastTime: 6}
 	offset := uint32(4096)
@@ -55,7 +55,7 @@ func write(s *Set, info Info, all []Command) error {
 	}, func() error { return nil })
 }
 
-// check compares a pack with what should be in it.
+// check compares a pack with its expected content.
 func check(s *Set, info Info, all []Command) error {
 	next := 0
 	err := s.Scan(info.Sequence, 0, 1<<62, func(c *Command) error {
@@ -72,7 +72,7 @@ func check(s *Set, info Info, all []Command) error {
 	return err
 }
 
-// TestPack reads random ranges back as they lay in the segment, and entries by their index.
+// TestPack reads back random ranges by segment offset, and entries by index.
 func TestPack(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{0, 1, 10, pageRows, 2*pageRows + 5} {
@@ -109,8 +109,8 @@ func TestPack(t *testing.T) {
 	}
 }
 
-// TestPowerLoss fails every operation of writing a pack, of replacing it and of dropping it: what was there before, or what
-// was written, stands afterwards, whole.
+// TestPowerLoss fails every operation of writing, replacing and dropping a pack. Afterwards either the old or the new
+// state exists, intact.
 func TestPowerLoss(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	info, all := sample(r, 20)
@@ -153,7 +153,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// TestWriteErrors lets single operations fail: the pack from before stays readable.
+// TestWriteErrors fails single operations and checks that the previous pack stays readable.
 func TestWriteErrors(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	info, all := sample(r, 30)
@@ -171,7 +171,7 @@ func TestWriteErrors(t *testing.T) {
 	}
 }
 
-// TestDamage flips bits everywhere: each is found by Check.
+// TestCorruption flips bits everywhere and checks that Check detects each one.
 func TestDamage(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	info, all := sample(r, 40)
@@ -193,7 +193,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// TestPinned: what is being copied neither changes nor goes.
+// TestPinned checks that a pack that is being copied is neither changed nor deleted.
 func TestPinned(t *testing.T) {
 	info, all := sample(rand.New(rand.NewPCG(9, 9)), 5)
 	s, err := open(vfs.NewMemory())

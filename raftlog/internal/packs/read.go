@@ -25,12 +25,12 @@ type pack struct {
 	forgotten bool
 }
 
-// damaged names what is wrong with a pack.
+// corruptError returns an ErrCorrupt that names the file and the problem.
 func damaged(file, format string, args ...any) error {
 	return fmt.Errorf("%w: %s: %s", ErrDamaged, file, fmt.Sprintf(format, args...))
 }
 
-// ReadHeader describes a pack, which must be one of the log with this uid and have the name of its segment.
+// ReadHeader reads a pack's header. The pack must belong to the log with this uid and be named after its segment.
 func ReadHeader(fs vfs.FS, name string, uid [16]byte) (Info, error) {
 	p, err := openHeader(fs, name, uid)
 	if err != nil {
@@ -56,7 +56,7 @@ func openHeader(fs vfs.FS, name string, uid [16]byte) (*pack, error) {
 		}
 	}
 	if err == nil && (p.uid != uid || path.Base(name) != fileName(p.Sequence)) {
-		err = damaged(name, "it belongs to another log or segment")
+		err = damaged(name, "pack belongs to another log or segment")
 	}
 	if err != nil {
 		p.close()
@@ -65,7 +65,7 @@ func openHeader(fs vfs.FS, name string, uid [16]byte) (*pack, error) {
 	return p, nil
 }
 
-// openPack also reads the first rows of the table's pages.
+// openPack opens a pack and reads its table summary.
 func openPack(fs vfs.FS, name string, uid [16]byte) (*pack, error) {
 	p, err := openHeader(fs, name, uid)
 	if err != nil {
@@ -74,7 +74,7 @@ func openPack(fs vfs.FS, name string, uid [16]byte) (*pack, error) {
 	b := make([]byte, p.pages()*firstBytes+4)
 	err = p.read(b, p.table+p.pages()*pageBytes)
 	if rows := b[:len(b)-4]; err == nil && le.Uint32(b[len(rows):]) != crc32c.Update(p.seed(), rows) {
-		err = damaged(name, "the summary of its table does not match its checksum")
+		err = damaged(name, "table summary checksum mismatch")
 	}
 	if err != nil {
 		p.close()
@@ -87,21 +87,22 @@ func openPack(fs vfs.FS, name string, uid [16]byte) (*pack, error) {
 	return p, nil
 }
 
-func (p *pack) close() { _ = p.file.Close() } // it was only read
+func (p *pack) close() { _ = p.file.Close() } // read-only
 
-// read fills b, or says that the file is cut off.
+// read fills b, or reports that the file is truncated.
 func (p *pack) read(b []byte, at int64) error {
 	n, err := p.file.ReadAt(b, at)
 	if n == len(b) {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return damaged(p.path, "it ends at byte %d", at+int64(n))
+		return damaged(p.path, "file is truncated at byte %d", at+int64(n))
 	}
 	return err
 }
 
-// rows visits the table from the last row on that is not beyond, or from the first; visit says whether to go on.
+// rows visits the table, starting at the last row for which beyond is false, or at the first row. It stops when visit
+// returns false.
 func (p *pack) rows(beyond func(*row) bool, visit func(*row) bool) error {
 	number := max(sort.Search(len(p.firsts), func(i int) bool { return beyond(&p.firsts[i]) })-1, 0)
 	page := make([]byte, pageBytes)
@@ -110,7 +111,7 @@ func (p *pack) rows(beyond func(*row) bool, visit func(*row) bool) error {
 			return err
 		}
 		if le.Uint32(page[pageBytes-4:]) != pageSum(p.seed(), int64(number), page) {
-			return damaged(p.path, "page %d of its table does not match its checksum", number)
+			return damaged(p.path, "checksum mismatch in table page %d", number)
 		}
 		n := int(min(int64(p.Commands)-int64(number)*pageRows, pageRows))
 		i := 0
@@ -127,8 +128,8 @@ func (p *pack) rows(beyond func(*row) bool, visit func(*row) bool) error {
 	return nil
 }
 
-// ReadAt fills buf with what lay at an offset of the segment's file. What was not kept reads as zeros; ErrMissing says that
-// nothing of it was kept.
+// ReadAt fills buf with the data that was at offset in the segment file. Bytes that were not retained read as zeros;
+// ErrMissing means that none of them were retained.
 func (s *Set) ReadAt(sequence uint64, offset int64, buf []byte) error {
 	if ok, err := s.withMerged(sequence, func(h mergedHandle, _ Info) error { return h.readAt(sequence, offset, buf) }); ok {
 		return err
@@ -175,7 +176,7 @@ func (s *Set) ReadAt(sequence uint64, offset int64, buf []byte) error {
 	return nil
 }
 
-// Scan visits the commands of entries from one to another, both included, in order and verified.
+// Scan verifies and visits, in order, the commands of the entries in the inclusive range [from, to].
 func (s *Set) Scan(sequence, from, to uint64, visit func(*Command) error) error {
 	if ok, err := s.withMerged(sequence, func(h mergedHandle, i Info) error { return h.scan(i, from, to, visit) }); ok {
 		return err
@@ -217,7 +218,7 @@ func (p *pack) scan(from, to uint64, visit func(*Command) error) error {
 		}
 		length, sum := c.decode(head)
 		if int64(length) > p.table-at-commandBytes || c.Head > int(length) {
-			return damaged(p.path, "the command at byte %d claims %d bytes", at, length)
+			return damaged(p.path, "command at byte %d has invalid length %d", at, length)
 		}
 		if c.Index > to {
 			return nil
@@ -230,7 +231,7 @@ func (p *pack) scan(from, to uint64, visit func(*Command) error) error {
 			return p.cut(at, err)
 		}
 		if crc32c.Update(crc32c.Update(seed, head[4:]), c.Bytes) != sum {
-			return damaged(p.path, "the command at byte %d does not match its checksum", at)
+			return damaged(p.path, "checksum mismatch in command at byte %d", at)
 		}
 		if err := visit(&c); err != nil {
 			return err
@@ -242,12 +243,12 @@ func (p *pack) scan(from, to uint64, visit func(*Command) error) error {
 
 func (p *pack) cut(at int64, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return damaged(p.path, "the command at byte %d is cut off", at)
+		return damaged(p.path, "command at byte %d is truncated", at)
 	}
 	return err
 }
 
-// Check reads every byte of a pack that counts, and compares its table with its commands. Visit may be nil.
+// Check verifies every byte of a published pack and compares its table with its commands. visit may be nil.
 func Check(fs vfs.FS, name string, uid [16]byte, visit func(*Command) error) (Info, error) {
 	p, err := openPack(fs, name, uid)
 	if err != nil {
@@ -262,7 +263,7 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(*Command) error) (In
 	err = p.scan(0, 1<<64-1, func(c *Command) error {
 		want := row{uint32(c.Index - p.First), c.Offset, uint32(len(c.Bytes)), uint32(at)}
 		if n == len(rows) || rows[n] != want {
-			return damaged(name, "its table does not have the command at byte %d", at)
+			return damaged(name, "table does not match the command at byte %d", at)
 		}
 		n++
 		at += commandBytes + int64(len(c.Bytes))
@@ -272,7 +273,7 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(*Command) error) (In
 		return visit(c)
 	})
 	if err == nil && n != len(rows) {
-		err = damaged(name, "its table has %d commands, there are %d", len(rows), n)
+		err = damaged(name, "table has %d commands, but the pack has %d", len(rows), n)
 	}
 	return p.Info, err
 }

@@ -15,23 +15,23 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Remains is what a damaged pack still has of one segment.
+// Recovered is the data of one segment that can be recovered from a corrupt pack.
 type Remains struct {
 	Info
-	// Guessed says that Info was lost and is derived from the commands.
+	// Guessed means that Info was lost and has been derived from the commands.
 	Guessed bool
-	// Commands are the intact ones, in the order of the segment.
+	// Commands are the intact commands, in segment order.
 	Commands []Command
-	// Damaged are commands that the table names and that fail their checksum. Only Index, Offset and Bytes are set.
+	// Corrupt are commands that are listed in the table but fail their checksum. Only Index, Offset and Bytes are set.
 	Damaged []Command
-	// Incomplete says that more commands may be lost, because the table is damaged, too.
+	// Incomplete means that further commands may be lost, because the table is corrupt too.
 	Incomplete bool
 }
 
-// Mend completes the commands of a segment, and Info if it is guessed.
+// RepairFunc completes the commands of a segment, and Info if it is guessed.
 type Mend func(*Remains) error
 
-// Salvage stages a replacement for each damaged pack in dir and mergedDir.
+// Salvage stages a replacement for each corrupt pack in dir and mergedDir.
 func Salvage(fs *vfs.Staged, dir, mergedDir string, uid [16]byte, mend Mend) error {
 	names, err := Files(fs, dir)
 	if err != nil {
@@ -59,10 +59,10 @@ func Salvage(fs *vfs.Staged, dir, mergedDir string, uid [16]byte, mend Mend) err
 	return nil
 }
 
-var errNothingLeft = errors.New("nothing in the pack is intact")
+var errNothingLeft = errors.New("pack has no intact commands")
 
-// findCommands collects the intact commands in data[from:to] by their places. Behind damage it tries every byte.
-// Skipped says whether it passed over any before the last command; end is behind that one.
+// findCommands collects the intact commands in data[from:to], keyed by offset. After corruption it tries every byte
+// offset. skipped reports whether any bytes before the last command were skipped; end is the offset after that command.
 func findCommands(data []byte, from, to int64, front, lengthAt int, seed uint32, decode func([]byte) Command) (
 	found map[int64]Command, skipped bool, end int64,
 ) {
@@ -91,7 +91,7 @@ func (r *Remains) add(c Command) {
 	r.Commands = append(r.Commands, c)
 }
 
-// addRow notes a row of the table whose command is not among the intact ones.
+// addRow records a table row whose command is not intact.
 func (r *Remains) addRow(data []byte, entry, offset uint32, at, length int64) {
 	c := Command{Segment: r.Sequence, Index: r.First + uint64(entry), Offset: offset, Bytes: make([]byte, length)}
 	copy(c.Bytes, data[min(at, int64(len(data))):])
@@ -211,7 +211,8 @@ func salvageMerged(fs *vfs.Staged, file string, uid [16]byte, mend Mend) error {
 	if old != nil {
 		m.from, m.to = old.from, old.to
 	}
-	// Without the note, lost commands at the end cannot be told from the table, unless that begins right there.
+	// Without the note, lost commands at the end are indistinguishable from the table, unless the table starts exactly
+	// there.
 	complete := !skipped && sealed.BeginsTable(data[end:], seed)
 	for _, sequence := range sequences {
 		r := segments[sequence]

@@ -13,7 +13,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Set is the packs of one log. Its methods may be called from any goroutine; who writes and drops is one at a time.
+// Set is the packs of one log. Its methods may be called from any goroutine, but writes and drops must not run
+// concurrently.
 type Set struct {
 	fs      vfs.FS
 	dir     string
@@ -21,24 +22,25 @@ type Set struct {
 	files   *sealed.Dir // merged packs
 	handles *sealed.Handles
 
-	mu     sync.Mutex // guards what follows; held over a rename, so that a name and its Info agree
+	mu     sync.Mutex // guards the fields below; held across a rename, so that a file and its Info agree
 	packs  []Info     // ascending, one for each segment
 	pins   int
 	open   map[uint64]*pack
 	tick   uint64
 	closed bool
 
-	home  map[uint64]*merged // merged packs by segment; what is not there has a pack of its own
-	stale []uint64           // segments whose own packs are to be removed, because a merged one has them
+	home  map[uint64]*merged // merged pack by segment; other segments have their own pack
+	stale []uint64           // segments whose own packs must be removed because a merged pack replaces them
 }
 
-// errMerged says that a merged pack has taken the place of a segment's own.
-var errMerged = errors.New("the pack was merged")
+// errMerged means that a merged pack has replaced a segment's own pack.
+var errMerged = errors.New("pack was merged")
 
-// maxOpen bounds the packs that are open without a reader.
+// maxOpen limits the packs that stay open without a reader.
 const maxOpen = 64
 
-// Open opens the packs in a directory, which the first Write makes, and the merged ones. What an interrupted Write or Merge left is removed.
+// Open opens the packs in dir, which the first Write creates, and the merged packs. It removes the leftovers of an
+// interrupted Write or Merge.
 func Open(fs vfs.FS, dir string, uid [16]byte, files *sealed.Dir) (*Set, error) {
 	names, err := list(fs, dir)
 	if err != nil {
@@ -83,7 +85,7 @@ func list(fs vfs.FS, dir string) ([]string, error) {
 	return names, err
 }
 
-// Files names the packs in a directory, oldest first.
+// Files lists the packs in a directory, oldest first.
 func Files(fs vfs.FS, dir string) ([]string, error) {
 	names, err := list(fs, dir)
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, suffix) }), err
@@ -111,7 +113,7 @@ func (s *Set) find(sequence uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.packs, sequence, func(i Info, q uint64) int { return cmp.Compare(i.Sequence, q) })
 }
 
-// Holding finds the pack of the segment that had an entry.
+// Containing returns the pack of the segment that contained an entry.
 func (s *Set) Holding(index uint64) (Info, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +148,7 @@ func (s *Set) pinned() bool {
 	return s.pins > 0
 }
 
-// put makes a new file count.
+// put publishes a new pack file.
 func (s *Set) put(info Info, rename func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -165,7 +167,7 @@ func (s *Set) put(info Info, rename func() error) error {
 	return nil
 }
 
-// Drop removes the packs of some segments that have one of their own. Those that have none are no error.
+// Drop removes the segments' own packs. Segments without one are ignored.
 func (s *Set) Drop(sequences ...uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -191,7 +193,7 @@ func (s *Set) Drop(sequences ...uint64) error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// Pin keeps all packs of single segments as they are until release, for copying them to another replica.
+// Pin keeps all single-segment packs unchanged until release is called, so that they can be copied to another replica.
 func (s *Set) Pin() (all []Info, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -243,7 +245,7 @@ func (s *Set) release(p *pack) {
 	}
 }
 
-// forget closes a pack as soon as nobody reads it. The caller holds mu.
+// forget closes a pack once it has no readers. The caller holds mu.
 func (s *Set) forget(sequence uint64) {
 	if p := s.open[sequence]; p != nil {
 		delete(s.open, sequence)
@@ -253,7 +255,7 @@ func (s *Set) forget(sequence uint64) {
 	}
 }
 
-// evict closes the pack that was idle longest, if too many are open. The caller holds mu.
+// evict closes the least recently used idle pack if too many are open. The caller holds mu.
 func (s *Set) evict() {
 	if len(s.open) < maxOpen {
 		return

@@ -18,22 +18,22 @@ const (
 
 func fileName(sequence uint64) string { return fmt.Sprintf("%016x%s", sequence, suffix) }
 
-// writer makes one pack. The header is written last.
+// writer writes one pack. The header is written last.
 type writer struct {
 	file vfs.File
 	head header
 	seed uint32
 	buf  []byte
-	at   int64 // of buf in the file
+	at   int64 // file offset of buf
 	rows []row
 }
 
-// add takes a command. They come in the order in which they lay in the segment.
+// add adds a command. Commands must be added in segment order.
 func (w *writer) add(c *Command) error {
 	r := row{entry: uint32(c.Index - w.head.First), offset: c.Offset, length: uint32(len(c.Bytes)), at: uint32(w.at) + uint32(len(w.buf))}
 	if n := len(w.rows); n > 0 && (w.rows[n-1].end() > int64(r.offset) || w.rows[n-1].entry > r.entry) ||
 		c.Index < w.head.First || c.Index > w.head.Last || c.Index-w.head.First > math.MaxUint32 {
-		return fmt.Errorf("a command of entry %d at byte %d comes out of order", c.Index, c.Offset)
+		return fmt.Errorf("command of entry %d at byte %d is out of order", c.Index, c.Offset)
 	}
 	if w.at+int64(len(w.buf)+commandBytes+len(c.Bytes)) > math.MaxUint32 {
 		return ErrTooLarge
@@ -88,9 +88,9 @@ func (w *writer) finish() error {
 	return w.file.Sync()
 }
 
-// Write makes the pack of a segment from what fill adds, in place of one that may be there. Before the new one counts,
-// publish is called: it may make durable what the choice of commands rests on. An error leaves everything as it was, unless
-// it is one of the directory, after which the old pack or the new one stands.
+// Write writes a segment's pack from the commands that fill adds, replacing any existing pack. publish is called before
+// the new pack takes effect; it can make durable the state on which the choice of commands depends. An error leaves
+// everything unchanged, except that after a directory error either the old or the new pack exists.
 func (s *Set) Write(info Info, fill func(add func(*Command) error) error, publish func() error) error {
 	if s.pinned() {
 		return ErrPinned

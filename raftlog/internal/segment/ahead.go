@@ -7,37 +7,38 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// zeroChunkBytes is how much is zeroed in one write: an append that catches up waits for one chunk at most.
+// zeroChunkBytes is the size of one zero-fill write. An append that catches up waits for at most one chunk.
 const zeroChunkBytes = 256 << 10
 
 var zeroChunk [zeroChunkBytes]byte
 
-// zerosWorth is how much a sync covers at most, on average, where zeros ahead pay. A sync of less is mostly the wait for the file
-// system's journal, which they spare it; one of more is mostly the writing itself, which they double.
+// zeroFillMaxSync is the average sync size up to which zero-filling pays off. A smaller sync mostly waits for the file
+// system journal, which zero-filling avoids; a larger one mostly writes data, which zero-filling doubles.
 const zerosWorth = 512 << 10
 
-// ahead keeps the zeros that are written ahead of the tail out of the way of what is appended.
+// zeroFiller coordinates zero-filling ahead of the tail with appends.
 //
-// Invariant: bytes of seg's file below zeroed are never zeroed, and appends go only below zeroed, where claim put it.
+// Invariant: bytes of seg's file below zeroed are never zeroed, and appends write only below zeroed, which claim
+// advances.
 type ahead struct {
 	mu      sync.Mutex
 	seg     *segment  // the tail
-	zeroed  int64     // the file is written, by entries or by zeros, up to here
-	busy    int64     // [zeroed, busy) is being zeroed; 0 = nothing is
-	filling bool      // until the target is reached
-	held    bool      // no zeros are written
-	perSync int64     // moving average of the bytes that a sync covers
-	free    sync.Cond // busy went back to 0
+	zeroed  int64     // the file is written, with entries or zeros, up to here
+	busy    int64     // [zeroed, busy) is being zeroed; 0 if idle
+	filling bool      // set until the target is reached
+	held    bool      // zero-filling is paused
+	perSync int64     // moving average of the bytes per sync
+	free    sync.Cond // signaled when busy returns to 0
 }
 
-// zeros is a piece of work for whoever writes zeros.
+// zeroRange is a file range to zero-fill.
 type zeros struct {
 	seg      *segment
 	from, to int64
 	last     bool // sync afterwards
 }
 
-// start turns to a new tail whose entries will begin at end.
+// start switches to a new tail whose entries will begin at end.
 func (a *ahead) start(s *segment, end int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -51,7 +52,7 @@ func (a *ahead) start(s *segment, end int64) {
 	}
 }
 
-// hold stops the zeros, or lets them go on. A direct write fails if the page cache changes beside it.
+// hold pauses or resumes zero-filling. A direct write fails if adjacent pages in the page cache change concurrently.
 func (a *ahead) hold(held bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -61,14 +62,14 @@ func (a *ahead) hold(held bool) {
 	}
 }
 
-// synced notes how many bytes a sync covered.
+// synced records the size of a sync.
 func (a *ahead) synced(bytes int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.perSync += (bytes - a.perSync) / 4
 }
 
-// claim reserves the tail's file up to byte to for an append.
+// claim reserves the tail's file up to offset to for an append.
 func (a *ahead) claim(to int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -78,20 +79,20 @@ func (a *ahead) claim(to int64) {
 	a.zeroed = max(a.zeroed, to)
 }
 
-// due says whether next would return something.
+// due reports whether next would return work.
 func (a *ahead) due(end, distance int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.isDue(end, distance)
 }
 
-// isDue needs mu.
+// isDue implements due. The caller must hold mu.
 func (a *ahead) isDue(end, distance int64) bool {
 	return !a.held && a.busy == 0 && a.perSync <= zerosWorth && (a.filling || a.zeroed-end <= distance/2) && a.zeroed < min(a.seg.size, end+distance)
 }
 
-// next returns what is to be zeroed next so that distance bytes ahead of end are. It begins when less than half of them
-// are left. The caller writes the zeros and then calls wrote.
+// next returns the next range to zero, to keep distance bytes zeroed ahead of end. Filling starts when less than half
+// of that remains. The caller writes the zeros and then calls wrote.
 func (a *ahead) next(end, distance int64) (zeros, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -104,7 +105,7 @@ func (a *ahead) next(end, distance int64) (zeros, bool) {
 	return zeros{a.seg, a.zeroed, a.busy, !a.filling}, true
 }
 
-// wrote ends the work that next returned.
+// wrote completes the range returned by next.
 func (a *ahead) wrote() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -112,10 +113,10 @@ func (a *ahead) wrote() {
 	a.free.Broadcast()
 }
 
-// writeZeros does what next returned. It writes to the file that is appended to, so its failure is the log's.
+// writeZeros zero-fills a range returned by next. It writes to the active segment, so a failure fails the log.
 func (l *Log) writeZeros(z zeros) {
 	file, err := l.files.acquire(z.seg)
-	if err != nil { // the log was closed meanwhile
+	if err != nil { // the log was closed concurrently
 		l.worker.ahead.wrote()
 		return
 	}

@@ -2,11 +2,11 @@ package segment
 
 import "fmt"
 
-// Append writes the hard state, if not nil, and then the entries, one gathered write per segment. entries[0].Index is at
-// most Last()+1; a lower one supersedes everything from there on. It returns after the write: Sync makes it durable.
-// The entries' payloads are kept for Entries, and their Memory held, and must not change.
+// Append writes the hard state, if not nil, and then the entries, with one vectored write per segment. entries[0].Index
+// must be at most Last()+1; a lower index supersedes all entries from there on. Append returns after the write; Sync
+// makes it durable. The payloads are cached for Entries, with a reference to their Memory, and must not be modified.
 //
-// ErrInvariant and ErrTooLarge mean that nothing was written and the log goes on; any other error is final.
+// ErrInvariant and ErrTooLarge mean that nothing was written and the log remains usable; any other error is permanent.
 func (l *Log) Append(hard *HardState, entries []Entry) error {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
@@ -39,7 +39,7 @@ func (l *Log) Append(hard *HardState, entries []Entry) error {
 	return nil
 }
 
-// checkAppend holds the rules of the log against what the caller wants to write.
+// checkAppend checks an append against the log's invariants.
 func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 	l.mu.RLock()
 	old, ours, last, commit := l.hard, l.hardOurs, l.last, l.commit
@@ -55,9 +55,9 @@ func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 		return fmt.Errorf("%w: entry %d after entry %d", ErrInvariant, first, last)
 	}
 	if first <= last && first <= commit {
-		return fmt.Errorf("%w: entry %d would supersede what is committed up to %d", ErrInvariant, first, commit)
+		return fmt.Errorf("%w: entry %d would overwrite committed entries (commit index %d)", ErrInvariant, first, commit)
 	}
-	term, err := l.Term(first - 1) // an entry that is superseded may have a higher term: its leader lost
+	term, err := l.Term(first - 1) // the superseded entry may have a higher term, from a deposed leader
 	if err != nil {
 		return err
 	}
@@ -68,14 +68,14 @@ func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 				ErrInvariant, e.Index, e.Term, e.Type, first+uint64(i), term)
 		}
 		if n := e.Len(); n > MaxPayloadBytes {
-			return fmt.Errorf("%w: entry %d has %d bytes, at most %d are allowed", ErrTooLarge, e.Index, n, MaxPayloadBytes)
+			return fmt.Errorf("%w: entry %d has %d bytes, limit %d", ErrTooLarge, e.Index, n, MaxPayloadBytes)
 		}
 		term = e.Term
 	}
 	return nil
 }
 
-// fit says how many of the entries go into the tail together with the hard state. fits is false if nothing does.
+// fit returns how many of the entries fit in the tail together with the hard state. fits is false if nothing does.
 func (l *Log) fit(hard *HardState, entries []Entry) (n int, fits bool) {
 	room := l.tail.seg.size - l.tail.seg.end
 	if hard != nil {
@@ -96,7 +96,7 @@ func (l *Log) fit(hard *HardState, entries []Entry) (n int, fits bool) {
 	return n, hard != nil || n > 0
 }
 
-// rollFor starts a segment into which the hard state and the first entry fit.
+// rollFor starts a segment large enough for the hard state and the first entry.
 func (l *Log) rollFor(hard *HardState, entries []Entry) error {
 	var need int64
 	if hard != nil {
@@ -108,7 +108,7 @@ func (l *Log) rollFor(hard *HardState, entries []Entry) error {
 	return l.roll(entries[0].Index, entries[0].Time, need+frameSpan(entries[0].Len()))
 }
 
-// writeRound writes the round at the tail's end. State is untouched until the write has succeeded.
+// writeRound writes the round at the end of the tail. The state is unchanged until the write has succeeded.
 func (l *Log) writeRound() error {
 	l.mu.RLock()
 	f := frame{index: l.last, time: l.lastTime, commit: l.commit, synced: uint32(l.tail.synced)}
@@ -121,13 +121,13 @@ func (l *Log) writeRound() error {
 	return nil
 }
 
-// enter takes the written round into the state.
+// applyRound updates the in-memory state after a round was written.
 func (l *Log) enter(hard *HardState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r, t := &l.round, &l.tail
 	t.seg.end, t.seg.link = r.end, r.link
-	t.table.end, t.table.link = r.end, r.link // else its sidecar is refused and the segment scanned at every first look
+	t.table.end, t.table.link = r.end, r.link // otherwise its sidecar is rejected and the segment is scanned on every first access
 	if hard != nil {
 		l.hard, l.hardOurs = *hard, true
 		l.commit = max(l.commit, hard.Commit)
@@ -149,7 +149,7 @@ func (l *Log) enter(hard *HardState) {
 	t.seg.last, t.seg.lastTime = l.last, l.lastTime
 }
 
-// writeOwn writes one frame of this package.
+// writeInternal writes one of this package's internal frames.
 func (l *Log) writeOwn(typ uint8, payload []byte) error {
 	if l.tail.seg.size-l.tail.seg.end < frameSpan(len(payload)) {
 		if err := l.roll(l.last+1, l.lastTime, frameSpan(len(payload))); err != nil {

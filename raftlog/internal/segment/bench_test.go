@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// shapes are rounds as raftlog writes them: entries of one size, then a sync.
+// shapes are rounds like those of raftlog: entries of one size, then a sync.
 var shapes = []struct {
 	name           string
 	entries, bytes int
@@ -28,9 +28,9 @@ var shapes = []struct {
 
 const benchSegmentBytes = 256 << 20
 
-// BenchmarkAppendSync is Append and Sync of one round, next to the same bytes with the same system calls and nothing else.
-// Both take turns, so that what else the machine does hits both, and medians are compared. Recycled files are the rule;
-// fresh ones, with and without zeros ahead, are a log's first segments.
+// BenchmarkAppendSync measures Append and Sync of one round against a bare loop with the same bytes and system calls.
+// The two alternate, so that machine noise affects both, and their medians are compared. Recycled files are the normal
+// case; fresh files, with and without zero-filling, represent a log's first segments.
 func BenchmarkAppendSync(b *testing.B) {
 	for _, shape := range shapes {
 		b.Run("recycled/"+shape.name, func(b *testing.B) { besideBare(b, benchLog(b, 2, 0), shape.entries, shape.bytes) })
@@ -110,7 +110,7 @@ func (l *bareLoop) round() error {
 	return errors.Join(err, l.file.SyncData())
 }
 
-// benchLog makes a log with so many recycled files.
+// benchLog creates a log with the given number of recycled files.
 func benchLog(b *testing.B, recycled int, zeroAhead int64) *Log {
 	dir := path.Join(b.TempDir(), "log")
 	must.OK(b, (vfs.Disk{}).MkdirAll(dir))
@@ -125,7 +125,7 @@ func benchLog(b *testing.B, recycled int, zeroAhead int64) *Log {
 	return l
 }
 
-// writtenThrough makes a file all of whose blocks are on disk.
+// writtenThrough creates a file whose blocks are all written.
 func writtenThrough(b *testing.B, name string) {
 	file, err := newFile(vfs.Disk{}, name, benchSegmentBytes)
 	must.OK(b, err)
@@ -138,7 +138,7 @@ func writtenThrough(b *testing.B, name string) {
 	must.OK(b, file.Sync())
 }
 
-// recycle gives back all segments but the newest two.
+// recycle compacts all segments except the newest two.
 func recycle(b *testing.B, l *Log) {
 	if l.OpenSequence() < 3 || len(l.Segments()) < 3 {
 		return
@@ -159,7 +159,7 @@ func benchRound(last uint64, n int, payload []byte) []Entry {
 	return es
 }
 
-// BenchmarkAppend is the log's own work, into memory and without a sync.
+// BenchmarkAppend measures the log's own overhead, in memory and without a sync.
 func BenchmarkAppend(b *testing.B) {
 	for _, shape := range shapes {
 		b.Run(shape.name, func(b *testing.B) {
@@ -185,8 +185,8 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkOpen opens 20 GiB of closed segments and one that is half full, as after kill -9, with a checkpoint that lacks
-// the last 64 MiB. The closed segments' blocks are reserved, not written: nothing but their headers may be read.
+// BenchmarkOpen opens 20 GiB of closed segments and one half-full segment, as after kill -9, with a checkpoint 64 MiB
+// behind. The closed segments are preallocated but not written, because only their headers may be read.
 func BenchmarkOpen(b *testing.B) {
 	o := Options{
 		FS: vfs.Disk{}, Dir: path.Join(b.TempDir(), "log"), UID: testUID, SegmentBytes: benchSegmentBytes,
@@ -212,7 +212,7 @@ func BenchmarkOpen(b *testing.B) {
 	l.Abandon()
 }
 
-// fakeFull makes the log take its tail for full, so that the next append begins a segment.
+// fakeFull marks the tail as full, so that the next append starts a segment.
 func fakeFull(l *Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,10 +7,10 @@ func (l *Log) OpenSequence() uint64 {
 	return l.tail.seg.head.sequence
 }
 
-// End says where the frame of entry i ends: a copy of the segments up to there is the log up to i. Whatever lies before
-// it in the same segment and was superseded stays superseded, since the frame of i was written later.
+// End returns the position at which entry i's frame ends. A copy of the segments up to there is the log up to i.
+// Superseded frames earlier in the same segment stay superseded, since the frame of i was written later.
 //
-// If i is the entry before the first one kept, the copy ends with the header of the segment that follows it.
+// If i immediately precedes the first retained entry, the copy ends with the header of the oldest segment.
 func (l *Log) End(i uint64) (sequence uint64, end int64, err error) {
 	l.mu.RLock()
 	oldest, isBase := l.tail.seg, i == l.base.index

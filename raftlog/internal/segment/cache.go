@@ -1,15 +1,15 @@
 package segment
 
-// cache keeps the newest entries in memory, so that replication reads no file. The payloads are the caller's own slices, whose
-// memory it holds. Guarded by Log.mu.
+// cache keeps the newest entries in memory, so that replication reads no file. It stores the caller's payload slices
+// and holds a reference to their memory. Guarded by Log.mu.
 type cache struct {
 	maxBytes int64
-	entries  []Entry // contiguous; those before head are dropped
+	entries  []Entry // contiguous; those before head are evicted
 	head     int
 	bytes    int64
 }
 
-// entryCost is what an entry costs beside its payload.
+// entryCost is an entry's memory overhead in addition to its payload.
 const entryCost = 96
 
 func (c *cache) first() uint64 {
@@ -21,7 +21,7 @@ func (c *cache) first() uint64 {
 
 func (c *cache) cost(e *Entry) int64 { return int64(e.Len()) + entryCost }
 
-// push appends an entry after everything at or above its index was cut.
+// push appends an entry. Entries at or above its index must have been cut.
 func (c *cache) push(e Entry) {
 	e.Memory.Hold()
 	c.entries = append(c.entries, e)
@@ -29,7 +29,7 @@ func (c *cache) push(e Entry) {
 	c.trim()
 }
 
-// trim drops the oldest entries beyond the bound.
+// trim evicts the oldest entries that exceed the limit.
 func (c *cache) trim() {
 	for c.bytes > c.maxBytes && c.head < len(c.entries) {
 		c.bytes -= c.cost(&c.entries[c.head])
@@ -62,8 +62,8 @@ func (c *cache) cut(i uint64) {
 	c.entries = c.entries[:keep]
 }
 
-// get appends entries from lo to below hi to out, as long as it is empty or their payload bytes fit into budget, and
-// returns what is left of that. It appends nothing if lo is not here. It holds their memory for the caller.
+// get appends entries in [lo, hi) to out while their payloads fit in budget, or out is empty, and returns the remaining
+// budget. It appends nothing if lo is not cached. It acquires a memory reference per entry for the caller.
 func (c *cache) get(out []Entry, lo, hi uint64, budget int64) ([]Entry, int64) {
 	first := c.first()
 	if first == 0 || lo < first || lo-first >= uint64(len(c.entries)-c.head) {

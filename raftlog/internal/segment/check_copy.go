@@ -23,7 +23,7 @@ type copiedEnd struct {
 	last  uint64
 }
 
-// File verifies every frame of a segment that ends with its last frame.
+// File verifies every frame of a segment file, which must end exactly after its last frame.
 func (c *CopyChecker) File(name string) error {
 	s, err := openCopied(c.FS, c.UID, name)
 	if err != nil {

@@ -6,16 +6,16 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Checking is how far Open is with reading what the checkpoint lacks. It may be looked at from any goroutine.
+// VerifyProgress is the progress of Open in verifying the log after the checkpoint. It may be read from any goroutine.
 type Checking struct{ all, done atomic.Int64 }
 
-// Bytes are those that are read, and those that will be.
+// Bytes returns the bytes verified so far, and the total.
 func (c *Checking) Bytes() (done, all int64) {
 	all = c.all.Load()
 	return min(c.done.Load(), all), all
 }
 
-// begin says how much there is.
+// begin sets the total from the segments to verify.
 func (c *Checking) begin(segs []*segment) {
 	if c == nil {
 		return
@@ -29,7 +29,7 @@ func (c *Checking) begin(segs []*segment) {
 	}
 }
 
-// watch counts what is read of a file.
+// watch wraps a file to count the bytes read from it.
 func (c *Checking) watch(file vfs.File) vfs.File {
 	if c == nil {
 		return file
@@ -48,7 +48,7 @@ func (w watched) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// DataRanges takes the holes, which are not read, off the total.
+// DataRanges subtracts holes, which are not read, from the total.
 func (w watched) DataRanges(from, to int64) ([]vfs.Range, error) {
 	ranges, err := w.File.DataRanges(from, to)
 	holes := to - from

@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// SetFloor tells the log of a new durable checkpoint at index. The one before it stays the limit of compaction.
+// SetFloor records a new durable checkpoint at index. The previous checkpoint remains the compaction limit.
 func (l *Log) SetFloor(index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -17,15 +17,15 @@ func (l *Log) SetFloor(index uint64) {
 	}
 }
 
-// Limit is the index up to which the checkpoints let Compact drop segments.
+// Limit returns the index up to which the checkpoints allow Compact to drop segments.
 func (l *Log) Limit() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.floors[0]
 }
 
-// Compact drops whole segments that lie entirely below keep, oldest first; their files become spares or go. It stops at
-// the older of the two newest checkpoints and at a pinned segment. First moves on.
+// Compact drops the segments that lie entirely below keep, oldest first, and advances First. Their files become spares
+// or are deleted. It stops at the older of the two newest checkpoints and at a pinned segment.
 func (l *Log) Compact(keep uint64) error {
 	l.jobMu.Lock()
 	defer l.jobMu.Unlock()
@@ -36,7 +36,7 @@ func (l *Log) Compact(keep uint64) error {
 	if n == 0 {
 		return nil
 	}
-	// What supersedes entries of these segments must be durable before they go.
+	// The frames that supersede entries of these segments must be durable before the segments are dropped.
 	if err := l.Sync(); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (l *Log) Compact(keep uint64) error {
 	return nil
 }
 
-// droppable counts the oldest segments that may go.
+// droppable counts the oldest segments that may be dropped.
 func (l *Log) droppable(keep uint64) int {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -65,7 +65,7 @@ func (l *Log) droppable(keep uint64) int {
 	return 0
 }
 
-// unlist takes the oldest segment out of the log, unless it was pinned meanwhile.
+// unlist removes the oldest segment from the log, unless it has since been pinned.
 func (l *Log) unlist() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,15 +78,15 @@ func (l *Log) unlist() *segment {
 	return s
 }
 
-// drop recycles or removes the files of a segment. The directory is synced each time: were a later removal to survive a
-// power loss without an earlier one, a segment would be missing in the middle of the log.
+// drop recycles or deletes the files of a segment. The directory is synced each time: if a later deletion survived a
+// power loss but an earlier one did not, the log would have a gap.
 func (l *Log) drop(s *segment) error {
 	l.tables.drop(s)
 	busy := l.files.doom(s)
 	if err := removeIfThere(l.o.FS, l.path(s)+tableSuffix); err != nil {
 		return err
 	}
-	// A segment that was closed early leaves a file that is not written through.
+	// A segment that was closed early leaves a file that is not fully written.
 	file := spare{name: s.name + freshSuffix, size: s.size}
 	if s.head.flags&flagWritten != 0 || s.end > s.size-s.size/16 {
 		file = spare{name: s.name + spareSuffix, size: s.size, written: true}
@@ -111,7 +111,8 @@ func (l *Log) drop(s *segment) error {
 	return nil
 }
 
-// makeRoom says whether the file is wanted as a spare. One that is written through takes the place of one that is not.
+// admitSpare reports whether the file should be kept as a spare. A fully written file replaces one that is only
+// preallocated.
 func (l *Log) makeRoom(file spare) (bool, error) {
 	if l.spares.count() < l.o.Spare {
 		return true, nil
@@ -126,7 +127,7 @@ func (l *Log) makeRoom(file spare) (bool, error) {
 	return true, l.o.FS.Remove(path.Join(l.o.Dir, fresh.name))
 }
 
-// Pinned is a segment that is not compacted before Release.
+// Pinned is a segment that is protected from compaction until Release.
 type Pinned struct {
 	log  *Log
 	seg  *segment
@@ -135,7 +136,8 @@ type Pinned struct {
 	once sync.Once
 }
 
-// Pin keeps a segment, for copying it to another replica. Of the open segment it takes the frames written so far.
+// Pin protects a segment while it is copied to another replica. For the open segment, it covers the frames written so
+// far.
 func (l *Log) Pin(sequence uint64) (*Pinned, error) {
 	s, err := l.bySequence(sequence)
 	if err != nil {
@@ -152,13 +154,13 @@ func (l *Log) Pin(sequence uint64) (*Pinned, error) {
 	return p, nil
 }
 
-// Info describes the segment as it was when it was pinned. Its first Info.Bytes bytes are a whole segment file.
+// Info describes the segment at the time it was pinned. Its first Info.Bytes bytes form a valid segment file.
 func (p *Pinned) Info() Info { return p.info }
 
 // ReadAt reads raw bytes of the segment file.
 func (p *Pinned) ReadAt(buf []byte, off int64) (int, error) { return p.file.ReadAt(buf, off) }
 
-// Release gives the segment free. It may be called twice.
+// Release unpins the segment. It is idempotent.
 func (p *Pinned) Release() {
 	p.once.Do(func() {
 		p.unpin()

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// One goroutine appends and another syncs; readers, compaction and pins run beside them, with the background at work and
-// so many segments that files and tables are closed and opened again. What a reader gets is right or compacted.
+// One goroutine appends and another syncs, concurrently with readers, compaction, pins and background jobs. There are
+// enough segments that files and tables are evicted and reopened. Every read returns the right data or ErrCompacted.
 func TestReadersBesideWriter(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.Foreground, o.ZeroAhead, o.TailBytes = false, 4<<10, 8<<10
@@ -69,7 +69,7 @@ func TestReadersBesideWriter(t *testing.T) {
 	must.OK(t, l.Close())
 }
 
-// readAnything reads a place that depends on n in one of the ways that there are.
+// readAnything reads an entry chosen by n, with one of the read methods.
 func readAnything(l *Log, n uint64) error {
 	first, last := l.First(), l.Last()
 	if last < first {
@@ -128,7 +128,7 @@ func ifNil(err error, fn func() error) error {
 	return fn()
 }
 
-// More closed segments than files may be open, and their tables are read again.
+// There are more closed segments than the open-file limit, and their tables are reloaded.
 func TestManySegments(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
@@ -145,7 +145,7 @@ func TestManySegments(t *testing.T) {
 	if n := len(l.files.open); n > maxOpenFiles+1 {
 		t.Fatalf("%d files are open", n)
 	}
-	// A term in a segment that was never scanned comes from the headers around it.
+	// The term of an entry in an unscanned segment comes from the surrounding headers.
 	must.OK(t, errors.Join(l.Close(), removeTables(o)))
 	l, _, err = Open(o, Floor{Index: 3 * maxOpenFiles, Term: 1})
 	must.OK(t, err)
@@ -214,7 +214,7 @@ func TestCompactStopsAtPin(t *testing.T) {
 	must.OK(t, l.Close())
 }
 
-// A segment that is closed early keeps no room that nobody will use; one that is full keeps its size, to be recycled.
+// A segment that is closed early frees its unused space; a full one keeps its size, to be recycled.
 func TestEarlyClosedSegmentGivesSpaceBack(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.SegmentBytes = 32 << 10
@@ -233,7 +233,7 @@ func TestEarlyClosedSegmentGivesSpaceBack(t *testing.T) {
 	must.OK(t, l.Close())
 }
 
-// Zeros are written ahead of small syncs, and not of large ones, which they would only double.
+// Zero-filling runs ahead of small syncs, but not of large ones, whose I/O it would only double.
 func TestZerosAheadOfSmallSyncs(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.SegmentBytes, o.ZeroAhead = 64<<20, 4<<20

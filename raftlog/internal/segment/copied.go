@@ -9,10 +9,9 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// CheckCopied verifies a segment file that was copied from another replica, every frame of it up to the end of the file,
-// makes it durable and writes its offsets table beside it. Copied segments, without a gap, in a directory of their own are
-// a log that Open opens; the hard state that it finds there is the other replica's, and the caller's first Append must
-// replace it.
+// CheckCopied verifies every frame of a segment file copied from another replica, syncs the file, and writes its
+// offsets table. A directory of consecutive copied segments is a log that Open accepts. Its hard state is the other
+// replica's, and the caller's first Append must replace it.
 func CheckCopied(fs vfs.FS, uid [16]byte, name string) (Info, error) {
 	s, err := openCopied(fs, uid, name)
 	if err != nil {
@@ -39,7 +38,7 @@ func CheckCopied(fs vfs.FS, uid [16]byte, name string) (Info, error) {
 func openCopied(fs vfs.FS, uid [16]byte, name string) (*segment, error) {
 	first, sequence, ok := parseName(path.Base(name))
 	if !ok {
-		return nil, fmt.Errorf("%w: %s is not named like a segment", ErrInvariant, name)
+		return nil, fmt.Errorf("%w: %s is not a valid segment file name", ErrInvariant, name)
 	}
 	base := strings.TrimSuffix(path.Base(name), logSuffix)
 	s, err := openHeader(&Options{FS: fs, Dir: path.Dir(name), UID: uid}, named{base, first, sequence})

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// giver makes a log with several closed segments and another replica's hard state on a disk of its own.
+// sourceLog creates another replica's log, with several closed segments and its own hard state, on a separate disk.
 func giver(t *testing.T) (*Log, []Entry) {
 	o := testOptions(vfs.NewMemory())
 	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
@@ -64,7 +64,7 @@ func copySegments(from *Log, sequence uint64, fs vfs.FS, dir string) error {
 	return nil
 }
 
-// Copied segments are a log that goes on at their end, with a hard state of the new owner.
+// Copied segments form a log that continues at their end, with the new owner's hard state.
 func TestOpenCopiedSegments(t *testing.T) {
 	src, want := giver(t)
 	for _, first := range []uint64{1, 2} {
@@ -136,8 +136,8 @@ func TestCheckCopiedFindsDamage(t *testing.T) {
 	must.OK(t, src.Close())
 }
 
-// Whoever copied the segments gives them up when he is interrupted. Once Open and the first append are through, they are
-// as durable as any log.
+// An interrupted copy is discarded by the caller. Once Open and the first append have completed, copied segments are as
+// durable as any log.
 func TestPowerLossOverCopiedSegments(t *testing.T) {
 	src, want := giver(t)
 	for trial := range (vfs.Plan{Seed: 5, Prepare: prepareDisk, After: true}).Trials() {

@@ -26,7 +26,7 @@ func snapshot(t testing.TB, fs vfs.FS, dir string) files {
 	return out
 }
 
-// disk makes a file system that holds the files.
+// disk creates a file system that holds the files.
 func (f files) disk(t testing.TB, dir string) vfs.FS {
 	fs := vfs.NewMemory()
 	must.OK(t, fs.MkdirAll(dir))
@@ -40,7 +40,7 @@ func (f files) disk(t testing.TB, dir string) vfs.FS {
 	return fs
 }
 
-// with returns a copy in which one file is another.
+// with returns a copy with one file replaced.
 func (f files) with(name string, b []byte) files {
 	out := files{}
 	for n, old := range f {
@@ -53,7 +53,7 @@ func (f files) with(name string, b []byte) files {
 	return out
 }
 
-// smallLog is a log of three segments, with hard states, a truncation across segments and one within.
+// smallLog creates a log of three segments, with hard states, one truncation across segments and one within a segment.
 func smallLog(t testing.TB, end doing) (*ledger, files) {
 	g := newLedger(testOptions(vfs.NewMemory()))
 	err := steps(g,
@@ -63,19 +63,19 @@ func smallLog(t testing.TB, end doing) (*ledger, files) {
 	return g, snapshot(t, g.o.FS, g.o.Dir)
 }
 
-// usedBytes is where the frames of a segment end.
+// usedBytes returns the end offset of a segment's frames.
 func usedBytes(t testing.TB, fs vfs.FS, name string) int64 {
 	_, stop, err := Inspect(fs, name, func(Frame) error { return nil })
 	must.OK(t, err)
 	return stop.Offset
 }
 
-// skipZeros passes over most of the zeros in headers, but not in the first segment's: they are all alike.
+// skipZeros skips most of the zero padding in headers, which is all alike, except in the first segment.
 func skipZeros(name string, i int64) bool {
 	return i > 200 && i < headerBytes-8 && i%53 != 0 && !strings.HasSuffix(name, "1"+logSuffix)
 }
 
-// A bit flipped anywhere in a log that was closed in order is found and named, or changes nothing.
+// A bit flipped anywhere in a cleanly closed log is either detected and located, or harmless.
 func TestBitFlipsInClosedLog(t *testing.T) {
 	g, whole := smallLog(t, closing)
 	found := 0
@@ -112,7 +112,8 @@ func TestBitFlipsInClosedLog(t *testing.T) {
 	t.Logf("%d flips were found", found)
 }
 
-// openAndRead opens the log and reads everything by place and by entry. Without error, all is as it was written.
+// openAndRead opens the log and reads everything by location and by index. If it returns no error, all data is as
+// written.
 func openAndRead(g *ledger, fs vfs.FS, floor Floor) error {
 	o := g.o
 	o.FS = fs
@@ -132,8 +133,8 @@ func openAndRead(g *ledger, fs vfs.FS, floor Floor) error {
 	return nil
 }
 
-// In a log that a killed process left, what the last frames can't vouch for may be taken for torn. Nothing before is
-// lost, and nothing else is served.
+// In the log of a killed process, corruption that the last frames do not show to be durable may be treated as a torn
+// tail. No earlier data is lost, and no wrong data is served.
 func TestBitFlipsInTornLog(t *testing.T) {
 	g, whole := smallLog(t, func(*ledger, **Log) error { return nil })
 	g.synced = len(g.frames) - 2 // the last round is a hard state and an entry

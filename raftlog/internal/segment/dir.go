@@ -13,21 +13,22 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// spare is a file from which the next segment can be made.
+// spare is a file that can be reused for the next segment.
 type spare struct {
 	name    string
 	size    int64
-	written bool // every block of it was written before
+	written bool // every block has been written before
 }
 
 // spares holds the spare files of a directory.
 type spares struct {
 	mu    sync.Mutex
 	files []spare
-	named uint64 // the highest number in a name that newName gave
+	named uint64 // highest number used by newName
 }
 
-// newName returns a name that no file has: one that was taken may be on its way to become a segment.
+// newName returns an unused name. A spare that has been taken may still exist under its old name until it becomes a
+// segment.
 func (s *spares) newName() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,7 +36,7 @@ func (s *spares) newName() string {
 	return strconv.FormatUint(s.named, 10) + freshSuffix
 }
 
-// take returns a spare file of at least minSize bytes, a written one first.
+// take returns a spare file of at least minSize bytes, preferring a fully written one.
 func (s *spares) take(minSize int64) (spare, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,7 +69,7 @@ func (s *spares) put(f spare) {
 	s.files = append(s.files, f)
 }
 
-// takeFresh returns a spare that was not written through.
+// takeFresh returns a spare that is only preallocated.
 func (s *spares) takeFresh() (spare, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,8 +88,8 @@ func (s *spares) count() int {
 	return len(s.files)
 }
 
-// makeSegment makes a segment file with header h and space for need bytes of frames, from a spare or new, and makes it
-// durable, contents before name.
+// makeSegment creates a segment file with header h and space for need bytes of frames, from a spare if possible. It
+// syncs the contents before the name.
 func makeSegment(o *Options, h *header, need int64, pool *spares) (*segment, vfs.File, error) {
 	s := newSegment(baseName(h.first, h.sequence), 0)
 	s.last, s.end, s.lastTime = h.first-1, headerBytes, h.prevTime
@@ -112,7 +113,7 @@ func makeSegment(o *Options, h *header, need int64, pool *spares) (*segment, vfs
 	return s, file, nil
 }
 
-// segmentFile opens a file of at least minSize bytes under a name that is not a segment's, and sets the size of s.
+// segmentFile opens a file of at least minSize bytes under a temporary name, and sets the size of s.
 func segmentFile(o *Options, h *header, s *segment, minSize int64, pool *spares) (string, vfs.File, error) {
 	if old, ok := pool.take(minSize); ok {
 		if s.size = old.size; old.written {
@@ -133,7 +134,7 @@ func segmentFile(o *Options, h *header, s *segment, minSize int64, pool *spares)
 	return name, file, err
 }
 
-// newFile makes a file of size bytes with blocks behind them.
+// newFile creates a file and preallocates size bytes.
 func newFile(fs vfs.FS, name string, size int64) (vfs.File, error) {
 	file, err := fs.Create(name)
 	if err != nil {
@@ -145,12 +146,12 @@ func newFile(fs vfs.FS, name string, size int64) (vfs.File, error) {
 	return file, nil
 }
 
-// listing is what lies in a log's directory.
+// listing is the content of a log's directory.
 type listing struct {
-	segments []named // by sequence
+	segments []named // sorted by sequence
 	tables   []string
 	spares   []spare
-	rest     []string // left over from work that a crash interrupted
+	rest     []string // leftovers of work interrupted by a crash
 }
 
 type named struct {
@@ -181,8 +182,8 @@ func list(fs vfs.FS, dir string) (listing, error) {
 	return l, err
 }
 
-// tidy removes what interrupted work left, tables without a segment and spares that can't be used, and returns the others.
-// A removal that does not survive a power loss is done again by the next Open.
+// tidy removes leftovers of interrupted work, tables without a segment, and unusable spares, and returns the remaining
+// spares. A removal that is lost in a power failure is repeated by the next Open.
 func tidy(o *Options, l listing) ([]spare, error) {
 	gone := l.rest
 	for _, t := range l.tables {
@@ -211,13 +212,13 @@ func tidy(o *Options, l listing) ([]spare, error) {
 	return kept, nil
 }
 
-// openHeaders opens every segment and reads its header. A header of zeros is left to the caller: it is returned with
-// sequence 0.
+// openHeaders reads the header of every segment. A segment with an all-zero header is returned with sequence 0, for the
+// caller to handle.
 func openHeaders(o *Options, l listing) ([]*segment, error) {
 	var segs []*segment
 	for i, n := range l.segments {
 		if i > 0 && l.segments[i-1].sequence == n.sequence {
-			return nil, &CorruptError{File: path.Join(o.Dir, n.name+logSuffix), Index: n.first, Why: "two segments have one sequence number"}
+			return nil, &CorruptError{File: path.Join(o.Dir, n.name+logSuffix), Index: n.first, Why: "duplicate segment sequence number"}
 		}
 		s, err := openHeader(o, n)
 		if err != nil {
@@ -251,7 +252,7 @@ func openHeader(o *Options, n named) (*segment, error) {
 	case h.uid != o.UID:
 		return nil, fmt.Errorf("%w: %s belongs to log %x, this is log %x", ErrForeign, path.Join(o.Dir, n.name+logSuffix), h.uid, o.UID)
 	case h.first != n.first || h.sequence != n.sequence:
-		return nil, s.corrupt(o.Dir, 0, n.first, "the header is that of another segment")
+		return nil, s.corrupt(o.Dir, 0, n.first, "header belongs to another segment")
 	}
 	s.head = h
 	return s, nil

@@ -8,31 +8,32 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// directStep is the most that one direct write takes.
+// directStep is the maximum size of one direct write.
 const directStep = 4 << 20
 
-// direct appends past the page cache. Direct writes need whole blocks in aligned memory, so what is appended is copied to a ring. The ring thus
-// has the newest bytes of the log as they lie in the files, and readers who keep up are served from it.
+// directWriter appends with direct I/O, bypassing the page cache. Direct writes need whole blocks in aligned memory, so
+// appended data is copied to a ring buffer. The ring therefore holds the newest bytes of the log in file format, and
+// serves readers that keep up.
 //
-// Each write begins with the block in which the last one ended, and fills its own last block with zeros. The page cache rewrites whole blocks
-// in the same way, so a power loss can do nothing to the file that it could not do before.
+// Each write starts with the block in which the previous one ended, and pads its last block with zeros. The page cache
+// rewrites whole blocks in the same way, so direct I/O adds no new failure mode on power loss.
 type direct struct {
 	// Owned by the holder of Log.writeMu.
 	fs   vfs.DirectFS
-	file vfs.DirectFile // of the segment newest.sequence
+	file vfs.DirectFile // file of segment newest.sequence
 	free func()
 
-	mu            sync.RWMutex // readers hold it while they copy; only the writer changes what it guards
+	mu            sync.RWMutex // readers hold it while copying; only the writer modifies the guarded fields
 	ring          []byte       // nil while the page cache is used
 	older, newest stretch
-	overwritten   int64 // positions below it are no longer in the ring
+	overwritten   int64 // positions below this have been overwritten in the ring
 }
 
-// A stretch is bytes of one segment that went through the ring. The byte at offset o of the file has the position base+o, which only grows, and
-// lies at that position modulo the ring's size.
+// A ringRange is the bytes of one segment that were written through the ring. File offset o maps to the monotonic
+// position base+o, which is stored at that position modulo the ring size.
 type stretch struct {
 	sequence uint64
-	from, to int64 // in the file
+	from, to int64 // file offsets
 	base     int64
 }
 
@@ -41,7 +42,7 @@ func blockEnd(at int64) int64   { return blockStart(at + vfs.DirectBlock - 1) }
 
 func (d *direct) on() bool { return d.ring != nil }
 
-// start gets a ring of size bytes.
+// start allocates a ring of size bytes.
 func (d *direct) start(size int64) error {
 	ring, free, err := d.fs.DirectMemory(int(blockEnd(size)))
 	if err != nil {
@@ -53,7 +54,7 @@ func (d *direct) start(size int64) error {
 	return nil
 }
 
-// stop gives the ring back. The files have all that was in it.
+// stop frees the ring. All of its data has been written to the files.
 func (d *direct) stop() {
 	if !d.on() {
 		return
@@ -67,15 +68,15 @@ func (d *direct) stop() {
 
 func (d *direct) closeFile() {
 	if d.file != nil {
-		_ = d.file.Close() // it buffers nothing, and the tail's own file is the one that is synced
+		_ = d.file.Close() // it buffers nothing, and syncs use the tail's own file handle
 		d.file = nil
 	}
 }
 
-// follows says that the ring has the tail's last bytes.
+// follows reports whether the ring holds the last bytes of the tail.
 func (d *direct) follows(t *tail) bool { return d.newest.sequence == t.seg.head.sequence }
 
-// follow turns to a tail, whose file has this name.
+// follow switches to a new tail, whose file has the given name.
 func (d *direct) follow(t *tail, name string) (err error) {
 	d.closeFile()
 	if d.file, err = d.fs.OpenDirect(name); err != nil {
@@ -85,7 +86,7 @@ func (d *direct) follow(t *tail, name string) (err error) {
 	s := stretch{sequence: t.seg.head.sequence, from: from, to: t.seg.end, base: blockEnd(d.newest.base+d.newest.to) - from}
 	begun := d.room(s.base+from, vfs.DirectBlock)[:s.to-from]
 	if n, err := t.file.ReadAt(begun, from); n < len(begun) {
-		return errors.Join(errors.New("the end of the log can't be read"), err)
+		return errors.Join(errors.New("cannot read the end of the log"), err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,7 +94,7 @@ func (d *direct) follow(t *tail, name string) (err error) {
 	return nil
 }
 
-// room is the ring from a position on: want bytes, or fewer at its end. What lay there is no longer read.
+// reserve returns want bytes of the ring from a position, or fewer at its end, and invalidates their previous content.
 func (d *direct) room(position, want int64) []byte {
 	size := int64(len(d.ring))
 	at := position % size
@@ -104,9 +105,9 @@ func (d *direct) room(position, want int64) []byte {
 	return d.ring[at : at+n]
 }
 
-// append writes pieces behind the newest stretch, which then ends at end.
+// append writes pieces after the newest range, which then ends at end.
 func (d *direct) append(pieces [][]byte, end int64) error {
-	var rest []byte // of the piece that is being copied
+	var rest []byte // remainder of the piece being copied
 	for at := d.newest.to; at < end; {
 		from := blockStart(at)
 		blocks := d.room(d.newest.base+from, min(blockEnd(end)-from, directStep))
@@ -128,7 +129,7 @@ func (d *direct) append(pieces [][]byte, end int64) error {
 	return nil
 }
 
-// read fills buf with a segment's bytes from an offset on, if the ring has them all.
+// read fills buf with a segment's bytes at off, if the ring holds all of them.
 func (d *direct) read(sequence uint64, off int64, buf []byte) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()

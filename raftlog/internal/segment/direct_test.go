@@ -15,11 +15,11 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// directFS gives any file system direct writes, and refuses those that a real one would.
+// directFS adds direct I/O to any file system, and rejects the writes that a real one would.
 type directFS struct {
 	vfs.FS
-	opening, writing error // what it answers with, if not nil
-	rings            int   // not given back
+	opening, writing error // errors to return, if not nil
+	rings            int   // rings not yet freed
 }
 
 func (d *directFS) OpenDirect(name string) (vfs.DirectFile, error) {
@@ -54,10 +54,10 @@ func (b blockFile) WriteAt(p []byte, off int64) (int, error) {
 	return b.File.WriteAt(p, off)
 }
 
-// rush makes a log whose clock stands still believe that it grows fast.
+// rush makes a log with a stopped clock behave as if it were growing fast.
 func rush(l *Log) { l.traffic.began, l.traffic.direct = l.o.Now(), true }
 
-// withDirect has three writes of four go past the page cache, once the log is rushed.
+// withDirect makes three of four writes use direct I/O once rush has been called.
 func withDirect(o Options) Options {
 	writes := 0
 	o.FS, o.RingBytes, o.NoDirect = &directFS{FS: o.FS}, 2*vfs.DirectBlock, func() bool { writes++; return writes%4 == 0 }
@@ -68,7 +68,7 @@ type sum struct{ atomic.Int64 }
 
 func (s *sum) Add(n float64) { s.Int64.Add(int64(n)) }
 
-// grow appends entries of any size, and tells who reads how far it is.
+// grow appends entries of random sizes and publishes its progress to readers.
 func grow(t *testing.T, l *Log, seed uint64, count, largest int, all []Entry, written *atomic.Int64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for next := 0; next < count; {
@@ -85,8 +85,8 @@ func grow(t *testing.T, l *Log, seed uint64, count, largest int, all []Entry, wr
 	}
 }
 
-// Readers get the right bytes, from the ring or from the files, while the log changes between both ways of writing and from segment to segment.
-// On the machine's own disk that holds the kernel to its word, if it has direct writes; else the log does without them.
+// Readers get the right bytes, from the ring or the files, while the log switches between direct and buffered I/O and
+// rolls segments. On the real disk this also checks the kernel's direct I/O, if it is supported.
 func TestReadersBesideDirectWrites(t *testing.T) {
 	dir := filepath.ToSlash(t.TempDir())
 	must.OK(t, vfs.WriteFile(vfs.Disk{}, dir+"/probe", nil))
@@ -139,7 +139,7 @@ func hasDirect(file string) bool {
 	return err == nil && f.Close() == nil
 }
 
-// The newest entries are read from the ring, also across a roll; older ones count as lagging.
+// The newest entries are read from the ring, even across a roll; reads of older ones count as lagging.
 func TestTheRingServesWhoKeepsUp(t *testing.T) {
 	fs := &directFS{FS: vfs.NewMemory()}
 	o := testOptions(fs)
@@ -175,13 +175,13 @@ func TestTheRingServesWhoKeepsUp(t *testing.T) {
 	}
 }
 
-// What can't be written past the page cache goes through it. A write that fails for another reason fails the log, as any does.
+// If direct I/O is unavailable, writes use the page cache. Any other write error fails the log, as usual.
 func TestWithoutDirectWrites(t *testing.T) {
 	broken := errors.New("input/output error")
 	for _, c := range []struct {
 		fs    directFS
 		want  error
-		again bool // direct writes are tried later
+		again bool // direct I/O is retried later
 	}{
 		{directFS{opening: errors.ErrUnsupported}, nil, false},
 		{directFS{opening: errors.New("too many open files")}, nil, true},
@@ -209,7 +209,7 @@ func TestWithoutDirectWrites(t *testing.T) {
 	}
 }
 
-// Writes of a middle size are direct ones only where the log waits for the device anyway.
+// Medium-sized writes use direct I/O only if the log syncs anyway.
 func TestTrafficCountsSyncs(t *testing.T) {
 	for _, c := range []struct {
 		bytes, syncEvery int
@@ -239,7 +239,7 @@ func TestTrafficDecides(t *testing.T) {
 	const mb = 1_000_000
 	type phase struct {
 		lasts, every   time.Duration
-		bytes, lagging int64 // with each write
+		bytes, lagging int64 // per write
 	}
 	fast := phase{time.Second, time.Millisecond, mb, 0}
 	for name, c := range map[string]struct {

@@ -2,15 +2,15 @@ package segment
 
 import "github.com/duolog/duolog/internal/memory"
 
-// Entry is one log entry. Type is the caller's, 0 to MaxType.
+// Entry is one log entry. Type is defined by the caller, from 0 to MaxType.
 type Entry struct {
 	Index, Term uint64
-	Time        int64 // log time, ms since 1970
+	Time        int64 // log time, Unix ms
 	Type        uint8
-	Payload     [][]byte // a gather list; one slice when read from disk, none when empty. Not modified, kept by the tail cache
-	CRC         uint32   // CRC32C of the payload, if HasCRC; it is trusted
+	Payload     [][]byte // one slice when read from disk, none when empty; immutable, retained by the tail cache
+	CRC         uint32   // CRC32C of the payload if HasCRC; not verified
 	HasCRC      bool
-	Memory      *memory.Block // where Payload lies, if it is used again; Entries and Cached hold it for their callers
+	Memory      *memory.Block // backs Payload, if reused; Entries and Cached acquire a reference for their callers
 }
 
 // Len is the length of the payload in bytes.
@@ -22,43 +22,43 @@ func (e *Entry) Len() int {
 	return n
 }
 
-// HardState is what a replica must not forget: the term it is in, whom it voted for, and what it knows to be committed.
+// HardState is the Raft state that a replica must persist: its term, its vote and its commit index.
 type HardState struct{ Term, Vote, Commit uint64 }
 
-// Place is where the payload of an entry lies.
+// Location is the position of an entry's payload.
 type Place struct {
 	Segment uint64 // sequence number
 	Offset  uint32 // file offset of the payload's first byte
 	Length  uint32 // bytes
 }
 
-// Floor is what the newest durable checkpoint vouches for.
+// Floor is the lower bound on the log that the newest durable checkpoint establishes.
 type Floor struct {
 	Index, Term uint64 // last entry contained in the checkpoint
 	// Commit is an index known to be committed and durable in this log, at least Index; 0 means Index.
 	Commit uint64
-	// Older is the index of the checkpoint kept beside the newest; 0 where there is one only.
+	// Older is the index of the previous checkpoint, or 0 if there is only one.
 	Older uint64
 }
 
-// Recovered is what Open found.
+// Recovered is the result of Open's recovery.
 type Recovered struct {
 	Hard        HardState // newest; Commit is at least First-1 and at most Last
 	First, Last uint64    // Last is First-1 in an empty log
-	TornBytes   int64     // bytes cut from the tail, 0 if none
-	TornFile    string    // the segment they were cut from
-	TornOffset  int64     // where
+	TornBytes   int64     // bytes truncated from the tail; 0 if none
+	TornFile    string    // the truncated segment
+	TornOffset  int64     // offset of the truncation
 	// PreviousBoot is the BootID of the process that wrote last.
 	PreviousBoot string
-	// TopType is the highest type of an entry behind the floor, superseded ones included; 0 where there is none.
+	// TopType is the highest type of any entry after the floor, including superseded ones; 0 if there is none.
 	TopType uint8
-	// CleanStop says that the log was closed in order.
+	// CleanStop means that the log was closed cleanly.
 	CleanStop bool
 }
 
-// Whole says whether everything that was ever written is there: the log was closed in order, or the machine has not been
-// down since (same boot), in which case the kernel still had all writes. Where it is false and the log was not synced
-// before it was acknowledged, acknowledged entries may be missing.
+// Complete reports whether every write is known to have survived: the log was closed cleanly, or the machine has not
+// rebooted, so the kernel still had all writes. If it is false and entries were acknowledged before they were synced,
+// acknowledged entries may be missing.
 func (r Recovered) Whole(bootID string) bool {
 	return r.CleanStop || (bootID != "" && r.PreviousBoot == bootID)
 }
@@ -67,7 +67,7 @@ func (r Recovered) Whole(bootID string) bool {
 type Info struct {
 	Sequence    uint64
 	Name        string // file name in the log's directory
-	First, Last uint64 // entries in effect; Last is First-1 where all are superseded, or none was written
+	First, Last uint64 // live entries; Last is First-1 if all are superseded or none was written
 	Bytes       int64  // used bytes, header included
 	FileBytes   int64  // length of the file
 	Closed      bool
@@ -79,6 +79,6 @@ type Info struct {
 const (
 	// MaxPayloadBytes is the longest payload of one entry.
 	MaxPayloadBytes = 64 << 20
-	// MaxType is the highest entry type a caller may use; higher ones are this package's own frames.
+	// MaxType is the highest entry type that a caller may use; higher types are internal frames.
 	MaxType = 0x7f
 )

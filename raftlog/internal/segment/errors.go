@@ -7,34 +7,34 @@ import (
 
 // Errors of this package; compare with errors.Is.
 var (
-	// ErrCompacted says that the entry lies below the first one kept.
+	// ErrCompacted means that the entry precedes the first retained one.
 	ErrCompacted = errors.New("log entry is compacted")
-	// ErrUnavailable says that the entry lies above the last one.
+	// ErrUnavailable means that the entry is beyond the last one.
 	ErrUnavailable = errors.New("log entry does not exist yet")
-	// ErrFailed says that an earlier write or sync failed and that the log takes nothing more until it is opened again.
+	// ErrFailed means that an earlier write or sync failed. The log accepts no writes until it is reopened.
 	ErrFailed = errors.New("log has failed")
-	// ErrClosed says that the log is closed.
+	// ErrClosed means that the log is closed.
 	ErrClosed = errors.New("log is closed")
-	// ErrCorrupt says that bytes which were durable are damaged or missing; the error is a *CorruptError.
+	// ErrCorrupt means that durable data is corrupt or missing. The error is a *CorruptError.
 	ErrCorrupt = errors.New("log is corrupt")
-	// ErrForeign says that a segment belongs to a log with another uid.
+	// ErrWrongLog means that a segment belongs to a log with another uid.
 	ErrForeign = errors.New("segment belongs to another log")
-	// ErrNoLog says that the directory holds no segment.
+	// ErrNoLog means that the directory holds no segment.
 	ErrNoLog = errors.New("no log in this directory")
-	// ErrExists says that the directory holds a log already.
-	ErrExists = errors.New("a log exists in this directory")
-	// ErrTooLarge says that an entry's payload is longer than MaxPayloadBytes.
+	// ErrExists means that the directory already holds a log.
+	ErrExists = errors.New("directory already contains a log")
+	// ErrTooLarge means that an entry's payload exceeds MaxPayloadBytes.
 	ErrTooLarge = errors.New("log entry is too large")
-	// ErrInvariant says that the caller asked for something that would break the log (a gap, a falling term, superseding
-	// what is committed); nothing was written.
-	ErrInvariant = errors.New("log invariant would be broken")
+	// ErrInvariant means that an append would break the log (a gap, a decreasing term, or superseding a committed
+	// entry). Nothing was written.
+	ErrInvariant = errors.New("log invariant violated")
 )
 
-// CorruptError names damage. It wraps ErrCorrupt.
+// CorruptError describes corruption and its position. It wraps ErrCorrupt.
 type CorruptError struct {
-	File   string // path of the segment; the directory where a whole segment is missing
+	File   string // path of the segment, or of the directory if a whole segment is missing
 	Offset int64  // byte offset of the bad frame in File
-	Index  uint64 // the entry expected there, 0 where not known
+	Index  uint64 // the entry expected there; 0 if unknown
 	Why    string
 }
 

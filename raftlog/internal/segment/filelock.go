@@ -1,7 +1,7 @@
 package segment
 
-// fileLock is a mutex for what is held across file operations. It is a channel because a simulation's disk is slow in
-// virtual time, which does not pass while a goroutine waits for a sync.Mutex.
+// fileLock is a mutex that is held across file operations. It is a channel because a simulated disk is slow in virtual
+// time, which does not advance while a goroutine waits for a sync.Mutex.
 type fileLock chan struct{}
 
 func newFileLock() fileLock { return make(fileLock, 1) }

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// removeIfThere removes a file; a missing one is no error.
+// removeIfExists removes a file and ignores a missing one.
 func removeIfThere(fs vfs.FS, name string) error {
 	if err := fs.Remove(name); err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err

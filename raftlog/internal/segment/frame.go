@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	frameBytes = 56 // header of a frame
+	frameBytes = 56 // size of a frame header
 	frameAlign = 8
 
-	// Frame types of this package; the caller's are 0 to MaxType.
+	// Internal frame types. The caller's types are 0 to MaxType.
 	typeHard  = 0x80 // hard state
 	typeBoot  = 0x81 // the log was opened
-	typeClean = 0x82 // the log was closed in order
+	typeClean = 0x82 // the log was closed cleanly
 
 	hardPayloadBytes  = 24
 	bootPayloadBytes  = 56
@@ -24,17 +24,17 @@ var le = binary.LittleEndian
 
 // frame is a decoded frame header.
 type frame struct {
-	crc    uint32 // of the header, seeded
+	crc    uint32 // seeded checksum of the header
 	length uint32 // payload bytes, without padding
-	link   uint32 // crc of the frame before, or of the segment header
+	link   uint32 // crc of the previous frame, or of the segment header
 	typ    uint8
-	index  uint64 // an entry's own; otherwise the last entry's when the frame was written
+	index  uint64 // the entry's index; for internal frames, the last index at the time of writing
 	term   uint64
 	time   int64  // log time, ms
-	commit uint64 // committed as far as was known before this frame was written
+	commit uint64 // commit index known before this frame was written
 	check  uint32 // CRC32C of the payload
-	// synced is how many bytes of this segment were durable when the frame was written. Recovery takes it as a promise:
-	// no power loss can have damaged a byte below it.
+	// synced is the number of bytes of this segment that were durable when the frame was written. Recovery relies on
+	// it: a power loss cannot have affected any byte below it.
 	synced uint32
 }
 
@@ -43,8 +43,8 @@ func frameSpan(payloadBytes int) int64 {
 	return (frameBytes + int64(payloadBytes) + frameAlign - 1) &^ (frameAlign - 1)
 }
 
-// frameSeed makes the header CRCs of one segment of one log differ from those of every other, so that a frame of a
-// recycled file's former life is never taken for data.
+// frameSeed returns a header CRC seed that is unique to one segment of one log, so that stale frames in a recycled file
+// are never mistaken for data.
 func frameSeed(uid [16]byte, sequence uint64) uint32 {
 	var b [24]byte
 	copy(b[:], uid[:])
@@ -52,7 +52,7 @@ func frameSeed(uid [16]byte, sequence uint64) uint32 {
 	return crc32c.Sum(b[:])
 }
 
-// encode puts the header into b and returns its CRC, which it also stores in f.
+// encode writes the header into b and returns its CRC, which it also stores in f.
 func (f *frame) encode(b []byte, seed uint32) uint32 {
 	_ = b[frameBytes-1]
 	le.PutUint32(b[4:], f.length)
@@ -69,8 +69,7 @@ func (f *frame) encode(b []byte, seed uint32) uint32 {
 	return f.crc
 }
 
-// decodeFrame reads the header in b and says whether it is intact. It looks at the header alone: neither the link nor the
-// payload is checked.
+// decodeFrame decodes the header in b and reports whether it is intact. It checks neither the link nor the payload.
 func decodeFrame(b []byte, seed uint32) (frame, bool) {
 	_ = b[frameBytes-1]
 	f := frame{
@@ -90,10 +89,10 @@ func decodeFrame(b []byte, seed uint32) (frame, bool) {
 	return f, whole
 }
 
-// isEntry says whether the frame is the caller's.
+// isEntry reports whether the frame is a caller's entry.
 func (f *frame) isEntry() bool { return f.typ <= MaxType }
 
-// knownType says whether this version understands the frame, and whether its payload has the length that goes with it.
+// knownType reports whether the frame's type is known and its payload has the right length for that type.
 func (f *frame) knownType() bool {
 	switch f.typ {
 	case typeHard:
@@ -106,7 +105,7 @@ func (f *frame) knownType() bool {
 	return f.isEntry()
 }
 
-// checksum is the CRC32C of a gather list.
+// checksum returns the CRC32C of a list of buffers.
 func checksum(payload [][]byte) uint32 {
 	var crc uint32
 	for _, p := range payload {
@@ -131,7 +130,7 @@ func decodeHard(b []byte) HardState {
 // boot is the payload of a boot frame.
 type boot struct {
 	opened int64 // wall clock, ms
-	cut    int64 // bytes of torn tail that were cut before the frame was written
+	cut    int64 // bytes of torn tail truncated before this frame was written
 	id     string
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Whatever lies in a segment behind its header, reading it neither panics nor takes more memory than the file has bytes;
-// a frame that is taken for whole is the one that encodes to the same bytes.
+// For any bytes after a segment's header, reading neither panics nor allocates more than the file size, and a frame
+// accepted as intact encodes to the same bytes.
 func FuzzFrame(f *testing.F) {
 	r := round{}
 	r.own(typeHard, 5, encodeHard(HardState{5, 2, 1000}))
@@ -51,9 +51,9 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// Any damage to the files of a log is named, or is a torn tail, or does no harm. Nothing else than what was written is
-// served, and nothing below the checkpoint is missing. With forged checksums there is no such promise; then opening must
-// only end in an orderly way.
+// Any corruption of a log's files is either reported, treated as a torn tail, or harmless. Only written data is served,
+// and nothing below the checkpoint is missing. With forged checksums there is no such guarantee; Open must then only
+// return cleanly.
 func FuzzRecover(f *testing.F) {
 	g, whole := smallLog(f, func(*ledger, **Log) error { return nil })
 	names := slices.DeleteFunc(slices.Sorted(keys(whole)), func(n string) bool { return !strings.HasSuffix(n, logSuffix) })
@@ -72,7 +72,7 @@ func FuzzRecover(f *testing.F) {
 			name := names[int(edits[0])%len(names)]
 			damaged[name] = edit(damaged[name], edits[1:8], &forged)
 		}
-		if mode&1 != 0 { // the tables are gone
+		if mode&1 != 0 { // delete the tables
 			damaged = keepLogs(damaged)
 		}
 		fs := damaged.disk(t, g.o.Dir)
@@ -84,7 +84,7 @@ func FuzzRecover(f *testing.F) {
 	})
 }
 
-// checkDamaged opens a damaged log and holds what it serves against what was written.
+// checkCorrupt opens a corrupt log and compares what it serves with what was written.
 func checkDamaged(t *testing.T, g *ledger, fs vfs.FS, floor Floor, forged bool) {
 	_, verifyErr := Verify(fs, g.o.Dir)
 	o := g.o
@@ -116,7 +116,8 @@ func checkDamaged(t *testing.T, g *ledger, fs vfs.FS, floor Floor, forged bool) 
 	}
 }
 
-// edit applies one edit: flip, zeros, a copy from elsewhere in the file, a cut, or the forging of a frame's checksum.
+// edit applies one mutation: a bit flip, zeros, a copy from elsewhere in the file, a truncation, or a forged frame
+// checksum.
 func edit(b, how []byte, forged *bool) []byte {
 	if len(b) == 0 {
 		return b

@@ -9,7 +9,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// The bytes below are what docs/format/segment.md describes. They may not change without a new format version.
+// The bytes below are the format that docs/format/segment.md describes. They must not change without a new format
+// version.
 
 func goldenHeader() header {
 	return header{

@@ -16,7 +16,7 @@ const (
 	formatVersion = 1
 	segmentMagic  = "DUOLOGSG"
 
-	// flagWritten says that every block of the file was written before, so that a sync into it converts no extents.
+	// flagWritten means that every block of the file has been written before, so a sync converts no extents.
 	flagWritten = 1
 )
 
@@ -29,13 +29,13 @@ type header struct {
 	termBefore uint64 // term of entry first-1
 	hard       HardState
 	created    int64 // wall clock, ms
-	firstTime  int64 // log time of the first entry, or of the one before where it was not known
+	firstTime  int64 // log time of the first entry, or of the previous entry if that was unknown
 	bootID     string
 
-	// The segment before, which is closed and synced; all zero in a log's first segment.
+	// The previous segment, which is closed and synced; all zero in a log's first segment.
 	prevSequence uint64
 	prevEnd      int64  // used bytes
-	prevLast     uint64 // last entry in effect there; its first-1 where it holds none
+	prevLast     uint64 // its last live entry, or its first-1 if it has none
 	prevLink     uint32 // crc of its last frame
 	prevTime     int64  // log time of its last entry
 
@@ -64,7 +64,7 @@ func (h *header) encode() []byte {
 var (
 	errNoHeader   = errors.New("no segment header")
 	errZeroHeader = errors.New("segment header was never written")
-	errBadHeader  = errors.New("segment header is damaged")
+	errBadHeader  = errors.New("segment header is corrupt")
 	errNewer      = errors.New("written by a newer format version")
 )
 
@@ -93,7 +93,7 @@ func decodeHeader(b []byte) (header, error) {
 		return header{}, errBadHeader
 	}
 	if v := le.Uint32(b[8:]); v != formatVersion {
-		return header{}, fmt.Errorf("%w: %d, this program knows %d", errNewer, v, formatVersion)
+		return header{}, fmt.Errorf("%w: %d, this build supports %d", errNewer, v, formatVersion)
 	}
 	h.bootID = string(b[136 : 136+min(le.Uint32(b[132:]), maxBootID)])
 	if h.first == 0 || h.sequence == 0 {
@@ -102,7 +102,7 @@ func decodeHeader(b []byte) (header, error) {
 	return h, nil
 }
 
-// readHeader reads a segment's header. What lies beyond the end of the file counts as zeros.
+// readHeader reads a segment's header. Bytes beyond the end of the file count as zeros.
 func readHeader(f vfs.File) (header, error) {
 	b := make([]byte, headerBytes)
 	if _, err := f.ReadAt(b, 0); ignoreEOF(err) != nil {
@@ -114,7 +114,7 @@ func readHeader(f vfs.File) (header, error) {
 	return decodeHeader(b)
 }
 
-// isDamage tells a header that was read but is none from a file that could not be read.
+// isHeaderCorrupt distinguishes an invalid header from an I/O error.
 func isDamage(err error) bool {
 	return errors.Is(err, errNoHeader) || errors.Is(err, errBadHeader) || errors.Is(err, errZeroHeader)
 }
@@ -122,7 +122,7 @@ func isDamage(err error) bool {
 const (
 	logSuffix   = ".log"
 	tableSuffix = ".tab"
-	spareSuffix = ".spare" // written through
+	spareSuffix = ".spare" // fully written
 	freshSuffix = ".fresh" // preallocated only
 	tempSuffix  = ".tmp"
 )
@@ -130,7 +130,7 @@ const (
 // baseName is a segment's file name without suffix: names sort by first index, then by sequence.
 func baseName(first, sequence uint64) string { return fmt.Sprintf("%020d-%010d", first, sequence) }
 
-// parseName takes a segment's file name apart.
+// parseName parses a segment's file name.
 func parseName(name string) (first, sequence uint64, ok bool) {
 	base, isLog := strings.CutSuffix(name, logSuffix)
 	a, b, cut := strings.Cut(base, "-")

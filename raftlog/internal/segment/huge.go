@@ -7,23 +7,24 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A consumer that works off a backlog reads its queues in turns, so it jumps to and fro in a segment. The kernel takes that for random reads, and
-// fetches each batch by itself into small pages. So the log loads the huge page around a batch that is in no cache, for as long as readers use
-// the rest of such pages.
+// A consumer with a backlog reads its queues in turn, so it jumps back and forth in a segment. The kernel treats that
+// as random access and reads each batch separately into small pages. The log therefore loads the whole huge page around
+// an uncached batch, as long as readers use the rest of such pages.
 const (
-	// readCost is what one more read costs a disk, in bytes that it could read instead.
+	// readCost is the overhead of one disk read, expressed in bytes that could be read in the same time.
 	readCost = 32 << 10
-	// maxUnused is how many loaded bytes may wait for a reader. The queues of one consumer drift that far apart.
+	// maxUnused limits the loaded bytes that have not been read yet. The queues of one consumer drift that far apart.
 	maxUnused = 128 << 20
-	// One part in trialShare of what misses the cache is spent on huge pages in any case: readers may have changed.
+	// 1/trialShare of the bytes that miss the cache is always spent on huge pages, because the read pattern may have
+	// changed.
 	trialShare = 8
-	// knownPages is how many pages are remembered.
+	// knownPages is the number of tracked pages.
 	knownPages = 256
-	// trusted is how long a page is taken for cached without a question to the system.
+	// cachedTTL is how long a page is assumed to stay cached without querying the kernel.
 	trusted = 500 * time.Millisecond
 )
 
-// loadHugePages comes before a read from one offset of a segment to another.
+// loadHugePages prefetches huge pages for a read of a segment's range [from, to).
 func (l *Log) loadHugePages(file vfs.File, s *segment, from, to int64) {
 	pager, ok := file.(vfs.HugePager)
 	if !ok || !l.files.readsAhead() {
@@ -34,10 +35,11 @@ func (l *Log) loadHugePages(file vfs.File, s *segment, from, to int64) {
 	}
 }
 
-// hugeReads decides which huge pages are loaded. They cost the disk at most maxUnused bytes and one part in trialShare more than they save it.
+// hugeReads decides which huge pages to load. Their net cost to the disk is at most maxUnused bytes plus 1/trialShare
+// of the misses.
 type hugeReads struct {
 	mu     sync.Mutex
-	unused int64 // bytes that were loaded and have saved no read yet
+	unused int64 // loaded bytes that have not saved a read yet
 	known  [knownPages]knownPage
 }
 
@@ -47,12 +49,12 @@ type hugePage struct {
 	number   int64
 }
 
-// knownPage is one that was cached, until readers have used it up.
+// knownPage tracks a cached page until readers have consumed it.
 type knownPage struct {
 	hugePage
 	unused int64
-	asked  time.Time     // when the system has last said so
-	loaded chan struct{} // closed when its load has ended; nil: it was cached before
+	asked  time.Time     // when the kernel last confirmed that it is cached
+	loaded chan struct{} // closed when the load completes; nil if it was already cached
 }
 
 // pageRead is the part of a read that lies in one page.
@@ -62,7 +64,7 @@ type pageRead struct {
 	now        time.Time
 }
 
-// prepare returns how many pages it has loaded for a read. What goes wrong is for that read to tell.
+// prepare loads pages for a read and returns their number. It ignores errors, which the read itself will report.
 func (h *hugeReads) prepare(file vfs.HugePager, now time.Time, sequence uint64, from, to int64) (loaded int) {
 	for from < to {
 		r := pageRead{hugePage: hugePage{sequence, from / vfs.HugePage}, from: from, now: now}
@@ -75,7 +77,8 @@ func (h *hugeReads) prepare(file vfs.HugePager, now time.Time, sequence uint64, 
 	return loaded
 }
 
-// preparePage says whether it has loaded the page. It waits for another reader who does: a read before that would put small pages in the way.
+// preparePage reports whether it loaded the page. If another reader is loading it, preparePage waits, because reading
+// earlier would fill the range with small pages.
 func (h *hugeReads) preparePage(file vfs.HugePager, r *pageRead) bool {
 	h.mu.Lock()
 	loaded, known := h.use(r)
@@ -97,7 +100,7 @@ func (h *hugeReads) preparePage(file vfs.HugePager, r *pageRead) bool {
 	return false
 }
 
-// use counts a read, if its page is known and trusted. It needs mu.
+// use accounts for a read if its page is tracked and recently confirmed. The caller must hold mu.
 func (h *hugeReads) use(r *pageRead) (loaded chan struct{}, known bool) {
 	p := h.place(r.hugePage)
 	if p.hugePage != r.hugePage || p.unused == 0 || r.now.Sub(p.asked) > trusted {
@@ -110,7 +113,7 @@ func (h *hugeReads) use(r *pageRead) (loaded chan struct{}, known bool) {
 	return p.loaded, true
 }
 
-// meet counts a read about which the system was asked, and says whether the caller shall load its page.
+// recordProbe accounts for a read after the kernel was queried, and reports whether the caller must load its page.
 func (h *hugeReads) meet(r *pageRead, cached bool) (loaded chan struct{}, mine bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -118,7 +121,7 @@ func (h *hugeReads) meet(r *pageRead, cached bool) (loaded chan struct{}, mine b
 	if cached && p.hugePage == r.hugePage {
 		p.asked = r.now
 	}
-	if loaded, known := h.use(r); known { // it is still there, or another reader was quicker
+	if loaded, known := h.use(r); known { // still cached, or another reader got here first
 		return loaded, false
 	}
 	rest := vfs.HugePage - r.size
@@ -132,7 +135,7 @@ func (h *hugeReads) meet(r *pageRead, cached bool) (loaded chan struct{}, mine b
 	return loaded, !cached
 }
 
-// place is where a page is remembered. Half of the places lie between those of two segments that follow each other.
+// slot returns the table slot of a page. Consecutive segments are offset by half the table.
 func (h *hugeReads) place(page hugePage) *knownPage {
 	return &h.known[(page.sequence*knownPages/2+uint64(page.number))%knownPages]
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// pageCache counts what the readers of one file cost its disk.
+// pageCache is a fake page cache that counts the disk work caused by the readers of one file.
 type pageCache struct {
 	huge          map[int64]bool
 	all           bool // everything is cached
@@ -21,7 +21,7 @@ type pageCache struct {
 	now           time.Time
 	pause         time.Duration // before each read
 	asked, missed int
-	work          int64 // bytes, with readCost for each read of the disk
+	work          int64 // bytes read, plus readCost per disk read
 }
 
 func (c *pageCache) Cached(off, _ int64) (bool, error) {
@@ -35,7 +35,7 @@ func (c *pageCache) LoadHugePage(off int64) error {
 	return nil
 }
 
-// read reads batches of one size, and returns what that would have cost a disk without huge pages.
+// read reads batches of one size and returns the disk work that this would have cost without huge pages.
 func (c *pageCache) read(h *hugeReads, sequence uint64, size int64, batches []int64) (plain int64) {
 	for _, n := range batches {
 		from, to := n*size, (n+1)*size
@@ -50,7 +50,7 @@ func (c *pageCache) read(h *hugeReads, sequence uint64, size int64, batches []in
 	return plain
 }
 
-// inTurns is every stride-th batch of a GiB, shuffled within 16 MiB as the queues of one consumer are.
+// interleaved returns every stride-th batch of a GiB, shuffled within 16 MiB like the queues of one consumer.
 func inTurns(size, stride int64) (batches []int64) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for n := int64(0); n < 1<<30/size; n += stride {
@@ -83,7 +83,7 @@ func TestHugePagesCostLittleMoreThanTheySave(t *testing.T) {
 		if most := plain + plain/trialShare + maxUnused + int64(len(c.huge))*2*readCost; c.work > most || (c.missed == 0) != tc.allLoaded {
 			t.Errorf("%s: the disk does %d MiB of work for %d, and %d reads miss the cache", tc.name, c.work>>20, plain>>20, c.missed)
 		}
-		// Whatever came before, a backlog gets its huge pages soon.
+		// After any earlier read pattern, a backlog soon gets huge pages.
 		c = &pageCache{huge: map[int64]bool{}}
 		batches := inTurns(16_000, 1)
 		if c.read(&h, 2, 16_000, batches); c.missed > len(batches)/10 {
@@ -104,7 +104,7 @@ func TestNothingIsLoadedWithoutNeed(t *testing.T) {
 	}
 }
 
-// A slow consumer gets huge pages as a fast one does, and a page that has left the cache is loaded again.
+// A slow consumer gets huge pages just like a fast one, and an evicted page is loaded again.
 func TestHugePagesOverTime(t *testing.T) {
 	var h hugeReads
 	c := &pageCache{huge: map[int64]bool{}, pause: time.Second}
@@ -118,7 +118,7 @@ func TestHugePagesOverTime(t *testing.T) {
 	}
 }
 
-// slowCache ends a load when it is told to.
+// slowCache completes a load only when the test allows it.
 type slowCache struct{ loads chan int64 }
 
 func (slowCache) Cached(int64, int64) (bool, error) { return false, nil }
@@ -167,7 +167,7 @@ func (p pagedFS) paged(f vfs.File, err error) (vfs.File, error) {
 	}{f, p.cache}, err
 }
 
-// The log loads no page that is still written to, and none at all if it may not read ahead.
+// The log loads no page that is still being written, and none at all if read-ahead is disabled.
 func TestHugePagesOfALog(t *testing.T) {
 	cache, loaded := &pageCache{huge: map[int64]bool{}}, new(sum)
 	var off atomic.Bool
@@ -176,7 +176,7 @@ func TestHugePagesOfALog(t *testing.T) {
 	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
 	must.OK(t, err)
 	defer l.Close()
-	all := make([]Entry, 26) // 6.5 MiB, of which a ring would hold the last one
+	all := make([]Entry, 26) // 6.5 MiB, of which a ring would hold the last entry
 	for i := range all {
 		all[i] = entry(uint64(i)+2, 1, 256<<10)
 	}

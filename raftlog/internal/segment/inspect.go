@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Header is a segment header with every field. See docs/format/segment.md.
+// Header holds all fields of a segment header. See docs/format/segment.md.
 type Header struct {
 	UID                   [16]byte
 	Sequence, First       uint64
@@ -17,7 +17,7 @@ type Header struct {
 	Created               int64 // wall clock, ms
 	FirstTime             int64 // log time, ms
 	BootID                string
-	WrittenThrough        bool // made of a file whose blocks had all been written
+	WrittenThrough        bool // created from a fully written file
 	PreviousSequence      uint64
 	PreviousEnd           int64
 	PreviousLast          uint64
@@ -25,29 +25,29 @@ type Header struct {
 	PreviousLink, HeadCRC uint32
 }
 
-// Frame is one frame with every field.
+// Frame holds all fields of a frame.
 type Frame struct {
 	Offset int64
-	Bytes  int64 // in the file, with header and padding
+	Bytes  int64 // size in the file, with header and padding
 	Kind   string
 	Type   uint8
 	Index  uint64
 	Term   uint64
 	Time   int64  // log time, ms
-	Commit uint64 // known when the frame was written
-	Synced uint32 // bytes of the segment that were durable then
+	Commit uint64 // commit index known when the frame was written
+	Synced uint32 // durable bytes of the segment at that time
 	CRC    uint32
 	Link   uint32
 	Check  uint32 // CRC32C of the payload
 
 	Payload []byte     // valid until the callback returns
-	Hard    *HardState // of a hard state frame
-	BootID  string     // of a boot frame
-	Cut     int64      // of a boot frame: bytes of torn tail that were cut before it
-	Wall    int64      // of a boot or clean frame: wall clock, ms
+	Hard    *HardState // for a hard state frame
+	BootID  string     // for a boot frame
+	Cut     int64      // for a boot frame: bytes of torn tail truncated before it
+	Wall    int64      // for a boot or clean frame: wall clock, ms
 }
 
-// PayloadOffset is the place of the payload in the file.
+// PayloadOffset returns the file offset of the payload.
 func (f *Frame) PayloadOffset() int64 { return f.Offset + frameBytes }
 
 // Frame kinds.
@@ -58,19 +58,20 @@ const (
 	KindClean = "clean"
 )
 
-// Stop says where and why the frames of a segment end.
+// Stop describes where and why the frames of a segment end.
 type Stop struct {
 	Offset int64
 	Why    string
-	// Torn is how many bytes from Offset on belong to frames of this segment that can't be reached. In the last segment
-	// they are a torn tail, which Open cuts, unless Damaged is set.
+	// Torn is the number of bytes from Offset that belong to unreachable frames of this segment. In the last segment
+	// they are a torn tail, which Open truncates, unless Corrupt is set.
 	Torn int64
-	// Damaged says that a frame behind Offset vouches for it: this is no torn tail but corruption.
+	// Corrupt means that a later frame shows Offset to have been durable, so this is corruption rather than a torn
+	// tail.
 	Damaged bool
 }
 
-// Inspect reads a segment file and calls fn for each frame, superseded ones included. It changes nothing and needs no
-// log around the file.
+// Inspect reads a single segment file and calls fn for each frame, including superseded ones. It modifies nothing and
+// does not need the rest of the log.
 func Inspect(fs vfs.FS, name string, fn func(Frame) error) (Header, Stop, error) {
 	file, err := fs.Open(name)
 	if err != nil {
@@ -132,21 +133,21 @@ func (f *frame) export(off int64, payload []byte) Frame {
 	return out
 }
 
-// Report is what Verify found.
+// Report is the result of Verify.
 type Report struct {
 	UID         [16]byte
 	Segments    []Info
 	First, Last uint64
 	Hard        HardState
-	Clean       bool // closed in order
+	Clean       bool // closed cleanly
 	Torn        Stop // of the last segment
-	// Problems are what is wrong, in order of the segments; most are *CorruptError. A log with a problem in a segment is
-	// refused by Open, unless the checkpoint covers the segment; a problem in an offsets table costs a scan.
+	// Problems lists the errors found, in segment order; most are *CorruptError. Open rejects a log with a corrupt
+	// segment, unless the checkpoint covers that segment. A corrupt offsets table only costs a scan.
 	Problems []error
 }
 
-// Verify reads every byte in use of the log in dir, and the offsets tables, and changes nothing. The log may be open
-// elsewhere only if nothing is appended meanwhile. An error means that the log could not be read at all.
+// Verify reads every used byte of the log in dir, and its offsets tables, without modifying them. The log may be open
+// elsewhere only if nothing is being appended. An error means that the log could not be read at all.
 func Verify(fs vfs.FS, dir string) (Report, error) {
 	l, err := list(fs, dir)
 	if err != nil {
@@ -182,7 +183,7 @@ type verifier struct {
 
 func (v *verifier) problem(err error) { v.report.Problems = append(v.report.Problems, err) }
 
-// headers opens the segments whose header is whole.
+// headers opens the segments whose header is intact.
 func (v *verifier) headers(l listing) ([]*segment, error) {
 	var segs []*segment
 	for _, n := range l.segments {
@@ -216,7 +217,8 @@ func peekUID(o *Options, n named) (uid [16]byte) {
 	return h.uid
 }
 
-// segment reads one segment; damage becomes a problem, and the next segment is judged by itself.
+// segment verifies one segment. Corruption is recorded as a problem, and the next segment is then verified
+// independently.
 func (v *verifier) segment(segs []*segment, i int) error {
 	s := segs[i]
 	file, err := v.o.FS.Open(path.Join(v.o.Dir, s.name+logSuffix))
@@ -259,7 +261,7 @@ func (v *verifier) tail(s *segment, file vfs.File) error {
 	return nil
 }
 
-// table compares a sidecar with what its segment holds. A missing one is no problem.
+// table compares a sidecar with the content of its segment. A missing sidecar is not a problem.
 func (v *verifier) table(s *segment) {
 	name := path.Join(v.o.Dir, s.name)
 	t, err := readTable(v.o.FS, name, v.o.UID, s.head.sequence, s.head.first)

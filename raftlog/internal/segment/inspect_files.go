@@ -4,7 +4,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Files names the segment files in dir, in sequence order.
+// Files lists the segment files in dir, in sequence order.
 func Files(fs vfs.FS, dir string) ([]string, error) {
 	l, err := list(fs, dir)
 	if err != nil {
@@ -17,7 +17,7 @@ func Files(fs vfs.FS, dir string) ([]string, error) {
 	return names, nil
 }
 
-// ReadHeader reads and checks the header of a segment file. Damage is a *CorruptError.
+// ReadHeader reads and verifies the header of a segment file. Corruption is returned as a *CorruptError.
 func ReadHeader(fs vfs.FS, name string) (Header, error) {
 	file, err := fs.Open(name)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// ledger is what a history of calls has asked of a log, frame by frame, and what was promised to it. What a crash leaves
-// must be the state after some number of these frames, at least those that were synced: a prefix, and nothing else.
+// ledger records the frames that a sequence of calls has appended to a log, and how many were synced. The state after a
+// crash must be a prefix of these frames that includes at least the synced ones.
 type ledger struct {
 	o       Options
 	base    run
@@ -18,7 +18,7 @@ type ledger struct {
 	floor   Floor
 }
 
-// asked is a hard state or an entry.
+// appendedFrame is a hard state or an entry.
 type asked struct {
 	hard  *HardState
 	entry Entry
@@ -53,7 +53,7 @@ func (g *ledger) sync(l *Log) error {
 	return err
 }
 
-// checkpoint stands for a durable checkpoint at index, which the log must hold durably.
+// checkpoint simulates a durable checkpoint at index, which must be durable in the log.
 func (g *ledger) checkpoint(l *Log, index uint64) error {
 	term, err := l.Term(index)
 	if err != nil {
@@ -81,7 +81,7 @@ func (g *ledger) open(fs vfs.FS) (*Log, Recovered, error) {
 	return Open(o, g.floor)
 }
 
-// state is the log after the first n frames.
+// state returns the log after the first n frames.
 func (g *ledger) state(n int) model {
 	m := model{base: g.base, hard: g.hard}
 	for _, a := range g.frames[:n] {
@@ -94,7 +94,8 @@ func (g *ledger) state(n int) model {
 	return m
 }
 
-// explain finds the number of frames, at least those promised, after which the log would be as it is now.
+// explain finds a prefix of the frames, at least the synced ones, that matches the recovered log, and returns its
+// length.
 func (g *ledger) explain(l *Log, rec Recovered) (int, error) {
 	got, err := contents(l)
 	if err != nil {
@@ -117,7 +118,7 @@ func (g *ledger) explain(l *Log, rec Recovered) (int, error) {
 		rec.First, rec.Last, rec.Hard, g.synced, len(g.frames), why)
 }
 
-// contents reads everything.
+// contents reads all entries.
 func contents(l *Log) ([]Entry, error) {
 	var all []Entry
 	err := l.Scan(l.First(), func(e Entry, p Place) error {
@@ -135,7 +136,7 @@ func contents(l *Log) ([]Entry, error) {
 	return all, err
 }
 
-// matches says in what the recovered log differs from the model, whose older entries may be compacted.
+// matches returns an error if the recovered log differs from the model. Older entries may be compacted.
 func (m *model) matches(rec Recovered, got []Entry) error {
 	if rec.Hard.Term != m.hard.Term || rec.Hard.Vote != m.hard.Vote {
 		return fmt.Errorf("hard state %+v, want %+v", rec.Hard, m.hard)

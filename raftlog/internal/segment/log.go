@@ -13,8 +13,8 @@ import (
 
 // Log is one segmented log.
 //
-// Locks, in the order in which they are taken: writeMu (one writer), jobMu (one background job or compaction), syncMu (one
-// sync), mu (the state; never held across a file operation).
+// Lock order: writeMu (one writer), jobMu (one background job or compaction), syncMu (one sync), mu (the state; never
+// held across a file operation).
 type Log struct {
 	o       Options
 	files   handles
@@ -37,7 +37,7 @@ type Log struct {
 	closed   bool
 }
 
-// Create makes a log in an empty or missing directory whose first entry will be index+1; term is the term of index.
+// Create creates a log in an empty or missing directory. Its first entry will be index+1; term is the term of index.
 func Create(o Options, index, term uint64, hard HardState) (*Log, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func newTail(s *segment, file vfs.File) tail {
 
 func (l *Log) nowMs() int64 { return l.o.Now().UnixMilli() }
 
-// path is that of a segment's files, without suffix.
+// path returns the path of a segment's files, without the suffix.
 func (l *Log) path(s *segment) string { return path.Join(l.o.Dir, s.name) }
 
 // First is the index of the first entry kept.
@@ -107,7 +107,7 @@ func (l *Log) First() uint64 {
 	return l.base.index + 1
 }
 
-// Last is the index of the last entry, First()-1 where there is none.
+// Last returns the index of the last entry, or First()-1 if there is none.
 func (l *Log) Last() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -128,7 +128,7 @@ func (l *Log) Hard() HardState {
 	return l.hard
 }
 
-// SetCommit tells the log what is committed; later frames carry it, and nothing at or below it can be superseded.
+// SetCommit advances the commit index. Later frames carry it, and no entry at or below it can be superseded.
 func (l *Log) SetCommit(commit uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -146,14 +146,14 @@ func (l *Log) Segments() []Info {
 	return infos
 }
 
-// Failed returns why the log has failed, nil while it has not.
+// Failed returns the error that failed the log, or nil.
 func (l *Log) Failed() error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.failed
 }
 
-// usable says whether the log takes writes.
+// usable returns an error if the log does not accept writes.
 func (l *Log) usable() error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -166,20 +166,20 @@ func (l *Log) usable() error {
 	return nil
 }
 
-// fail makes the log refuse every further write: after a failed write or sync nobody knows what the file holds, and a
-// second sync would report success for pages that the kernel has given up. The first failure is the one that is kept.
+// fail makes the log reject all further writes. After a failed write or sync the file's content is unknown, and a
+// second sync would report success for pages that the kernel has discarded. The first failure is kept.
 func (l *Log) fail(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.failed == nil {
 		l.failed = fmt.Errorf("%w: %w", ErrFailed, err)
-		l.o.Logger.Error("log failed and takes no more writes", "dir", l.o.Dir, "error", err)
+		l.o.Logger.Error("log failed; rejecting further writes", "dir", l.o.Dir, "err", err)
 	}
 	return l.failed
 }
 
-// Close writes the clean marker, syncs and closes. A failed log closes without the marker and returns its failure. A
-// closed log stays closed: further calls do nothing.
+// Close writes the clean marker, syncs and closes. A failed log closes without the marker and returns its failure.
+// Further calls do nothing.
 func (l *Log) Close() error {
 	l.worker.finish(l)
 	l.writeMu.Lock()
@@ -203,7 +203,8 @@ func (l *Log) Abandon() {
 	l.shut()
 }
 
-// shut closes the files. Readers that have one keep it until they are done; later ones get ErrClosed or ErrCompacted. It needs writeMu.
+// shut closes the files. Readers that hold a file keep it until they are done; later readers get ErrClosed or
+// ErrCompacted. The caller must hold writeMu.
 func (l *Log) shut() {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
@@ -218,7 +219,7 @@ func (l *Log) shut() {
 	l.letGo()
 }
 
-// letGo closes all segment files. Needs syncMu.
+// closeFiles closes all segment files. The caller must hold syncMu.
 func (l *Log) letGo() {
 	l.mu.RLock()
 	segs, tail := l.segs, l.tail.seg

@@ -15,7 +15,7 @@ import (
 
 var testUID = [16]byte{'t', 'e', 's', 't'}
 
-// testOptions makes every file operation a function of the calls.
+// testOptions makes all file operations deterministic.
 func testOptions(fs vfs.FS) Options {
 	return Options{
 		FS: fs, Dir: "data/log", UID: testUID, BootID: "boot-1", SegmentBytes: 8 << 10, ZeroAhead: -1, Foreground: true,
@@ -23,13 +23,13 @@ func testOptions(fs vfs.FS) Options {
 	}
 }
 
-// entry makes entry i of a term whose payload tells both, at least n bytes long.
+// entry returns entry i of a term, with a payload of at least n bytes that names both.
 func entry(i, term uint64, n int) Entry {
 	head := fmt.Appendf(nil, "entry %d of term %d;", i, term)
 	return Entry{Index: i, Term: term, Time: int64(1000 + i), Type: uint8(i % 3), Payload: [][]byte{head, bytes.Repeat([]byte{byte(i)}, max(0, n-len(head)))}}
 }
 
-// entries makes entries [from, to].
+// entries returns entries [from, to].
 func entries(from, to, term uint64, n int) []Entry {
 	var es []Entry
 	for i := from; i <= to; i++ {
@@ -47,7 +47,7 @@ func same(a, b Entry) bool {
 		bytes.Equal(bytes.Join(a.Payload, nil), bytes.Join(b.Payload, nil))
 }
 
-// mustHold checks that the log holds exactly the wanted entries, by every way of reading.
+// mustHold checks, with every read method, that the log holds exactly the wanted entries.
 func mustHold(t *testing.T, l *Log, want []Entry) {
 	t.Helper()
 	first, last := l.First(), l.Last()

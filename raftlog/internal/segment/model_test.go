@@ -9,12 +9,12 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// model is what a log should hold.
+// model is the expected content of a log.
 type model struct {
 	base    run
 	entries []Entry // from base.index+1 on
 	hard    HardState
-	floor   run // of the checkpoint that would be handed to Open
+	floor   run // the checkpoint that would be passed to Open
 	keep    uint64
 }
 
@@ -27,7 +27,7 @@ func (m *model) term(i uint64) uint64 {
 	return m.entries[i-m.base.index-1].Term
 }
 
-// compactTo drops what the log compacted.
+// compactTo drops the entries that the log has compacted.
 func (m *model) compactTo(first uint64) {
 	term := m.term(first - 1)
 	m.entries = m.entries[first-1-m.base.index:]
@@ -85,7 +85,7 @@ func (d *driver) step() {
 func (d *driver) append() {
 	m := &d.m
 	from := m.last() + 1
-	if d.rng.IntN(4) == 0 { // another leader
+	if d.rng.IntN(4) == 0 { // a new leader
 		m.hard.Term++
 		m.hard.Vote = 0
 		low := max(m.hard.Commit, m.base.index)
@@ -122,7 +122,7 @@ func (d *driver) commit() {
 	}
 }
 
-// compact makes a checkpoint and drops what it may.
+// compact writes a checkpoint and drops as many segments as allowed.
 func (d *driver) compact() {
 	m := &d.m
 	d.must(d.log.Sync())
@@ -192,7 +192,7 @@ func (d *driver) check() {
 	failed = false
 }
 
-// One random history must read back the same whatever the segment size, the cache, the spare files and the background.
+// A random history must read back the same for any segment size, cache size, number of spare files and background mode.
 func TestRandomHistories(t *testing.T) {
 	configs := []func(*Options){
 		func(o *Options) {},

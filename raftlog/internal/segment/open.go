@@ -10,10 +10,10 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Open recovers the log in o.Dir. What it has to change (a torn tail is erased, files left over from interrupted work are
-// removed, a frame says that the log was opened) it changes after everything was read, and durably.
+// Open recovers the log in o.Dir. It makes its changes only after reading everything, and durably: it erases a torn
+// tail, removes leftovers of interrupted work, and writes a boot frame.
 //
-// Damage is returned as a *CorruptError; nothing was changed then.
+// Corruption is returned as a *CorruptError, in which case nothing was changed.
 func Open(o Options, floor Floor) (*Log, Recovered, error) {
 	if err := o.Validate(); err != nil {
 		return nil, Recovered{}, err
@@ -79,7 +79,7 @@ func (l *Log) load(floor Floor) (*found, error) {
 	return f, nil
 }
 
-// vouch holds the checkpoint against the log.
+// checkFloor checks that the log is consistent with the checkpoint.
 func (l *Log) vouch(floor Floor) error {
 	if floor.Index == 0 {
 		return nil
@@ -95,13 +95,13 @@ func (l *Log) vouch(floor Floor) error {
 	}
 	term, err := l.Term(floor.Index)
 	if err == nil && floor.Term != term {
-		err = corrupt("entry %d has term %d, but the checkpoint says %d", floor.Index, term, floor.Term)
+		err = corrupt("entry %d has term %d, but the checkpoint has term %d", floor.Index, term, floor.Term)
 	}
 	return err
 }
 
-// recovered tells what was found. The commit index is at least what compaction and the checkpoint prove, and never ahead
-// of the log: its last entries may have been lost together with a tail that nobody had acknowledged.
+// recovered builds the result of Open. The commit index is at least what compaction and the checkpoint prove, and never
+// beyond the log, whose last entries may have been lost with an unacknowledged tail.
 func (l *Log) recovered(f *found, floor Floor) Recovered {
 	l.commit = min(max(l.commit, floor.Commit, l.base.index), l.last)
 	l.hard.Commit = l.commit
@@ -112,16 +112,16 @@ func (l *Log) recovered(f *found, floor Floor) Recovered {
 	}
 }
 
-// resume makes a recovered log ready for appends: what was found is made durable, a torn tail is erased so that later
-// recoveries are not puzzled by it, and a frame marks the opening, which also ends what a clean marker said.
+// resume prepares a recovered log for appends. It syncs the recovered data, erases a torn tail so that it cannot
+// confuse later recoveries, and writes a boot frame, which also cancels a clean marker.
 func (l *Log) resume(f *found) error {
 	if f.orphan != "" {
-		l.o.Logger.Warn("removing a segment that was never begun", "file", path.Join(l.o.Dir, f.orphan+logSuffix))
+		l.o.Logger.Warn("removing uninitialized segment", "file", path.Join(l.o.Dir, f.orphan+logSuffix))
 		if err := l.o.FS.Remove(path.Join(l.o.Dir, f.orphan+logSuffix)); err != nil {
 			return err
 		}
 	}
-	// A process that was killed may have made the names that are seen here without having synced them.
+	// A killed process may have created these directory entries without syncing them.
 	if err := errors.Join(l.o.FS.SyncDir(path.Dir(l.o.Dir)), l.o.FS.SyncDir(l.o.Dir)); err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (l *Log) resume(f *found) error {
 	s, file := l.tail.seg, l.tail.file
 	torn := f.end.erase - f.end.off
 	if torn > 0 {
-		l.o.Logger.Warn("cutting a torn tail", "file", l.path(s)+logSuffix, "offset", f.end.off, "bytes", torn, "last", l.last)
+		l.o.Logger.Warn("truncating torn tail", "file", l.path(s)+logSuffix, "offset", f.end.off, "bytes", torn, "last", l.last)
 	}
 	if err := rewrite(file, f.end.synced, f.end.off); err != nil {
 		return err
@@ -143,7 +143,7 @@ func (l *Log) resume(f *found) error {
 			return err
 		}
 	}
-	// Starting a node takes a few blocks. On a full disk the preallocation may be the only place to get them from.
+	// Starting a node needs a few blocks. On a full disk, the preallocation may be their only source.
 	if l.o.Space.Refresh().Level >= diskspace.Full {
 		if err := l.shrinkTail(min(l.o.targetBytes(), (s.size-s.end)/2)); err != nil {
 			return err
@@ -152,8 +152,8 @@ func (l *Log) resume(f *found) error {
 	return l.writeBoot(torn)
 }
 
-// rewrite writes bytes [from, to) of a file over themselves. A sync that failed before the process ended has left pages
-// that are neither on disk nor marked for writing: reads find them, and a further sync would say that all is well.
+// rewrite rewrites bytes [from, to) of a file in place. A sync that failed before the process exited leaves pages that
+// are neither on disk nor dirty: reads still see them, and another sync would report success.
 func rewrite(file vfs.File, from, to int64) error {
 	buf := make([]byte, min(to-from, readBytes))
 	for ; from < to; from += int64(len(buf)) {
@@ -176,7 +176,7 @@ func (l *Log) writeBoot(torn int64) error {
 	return l.Sync()
 }
 
-// writeClean syncs, and says so in a last frame if there is space for one.
+// writeClean syncs, and then writes a clean marker if there is space for it.
 func (l *Log) writeClean() error {
 	if err := l.Sync(); err != nil {
 		return err

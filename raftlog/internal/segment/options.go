@@ -10,15 +10,16 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Options configures a log. The zero value of every field but FS and Dir means its default.
+// Options configures a log. The zero value of every field except FS and Dir selects its default.
 type Options struct {
 	FS  vfs.FS
-	Dir string   // belongs to this log alone
+	Dir string   // used only by this log
 	UID [16]byte // identity of the log, the same on every replica
-	// BootID names this boot of the machine (/proc/sys/kernel/random/boot_id on Linux), at most 36 bytes; "" = unknown.
+	// BootID identifies this boot of the machine (/proc/sys/kernel/random/boot_id on Linux), in at most 36 bytes; empty
+	// if unknown.
 	BootID string
-	// SegmentBytes is the size of a segment file, 8 KiB to 2 GiB; default 256 MiB. An entry that is larger gets a larger
-	// segment of its own.
+	// SegmentBytes is the size of a segment file, 8 KiB to 2 GiB; default 256 MiB. A larger entry gets its own, larger
+	// segment.
 	SegmentBytes int64
 	// Space makes segments smaller than SegmentBytes on a small or nearly full disk. It may be nil.
 	Space *diskspace.Monitor
@@ -29,26 +30,27 @@ type Options struct {
 	Spare int
 	// TailBytes bounds the payload bytes of the newest entries kept in memory; default 32 MiB, negative = none.
 	TailBytes int64
-	// ZeroAhead is how far ahead of the tail a new file is filled with zeros in the background, so that a sync into it
-	// need not convert extents; default 4 MiB, negative = never. Recycled files need none, and syncs of much data gain nothing.
+	// ZeroAhead is how far ahead of the tail a new file is zero-filled in the background, so that syncs need not
+	// convert extents; default 4 MiB, negative = never. Recycled files do not need it, and large syncs do not benefit.
 	ZeroAhead int64
-	// Foreground does sidecars, zeros and spare files on the goroutine of the caller, which makes the order of file
-	// operations a function of the calls; for simulations.
+	// Foreground writes sidecars, zeros and spare files on the caller's goroutine, which makes the order of file
+	// operations deterministic. It is for simulations.
 	Foreground bool
-	// NoReadAhead is asked before each read whether the system shall read only the requested bytes; nil: it reads ahead.
+	// NoReadAhead is called before each read and reports whether to disable kernel read-ahead. If nil, read-ahead is
+	// enabled.
 	NoReadAhead func() bool
-	// RingBytes of the newest log are in memory while it is written past the page cache; default 16 MiB, negative = it never is.
+	// RingBytes is the size of the ring buffer for direct I/O; default 16 MiB, negative disables direct I/O.
 	RingBytes int64
-	// NoDirect is asked before each write whether it has to go through the page cache; nil: traffic decides.
+	// NoDirect is called before each write and reports whether it must use the page cache. If nil, the traffic decides.
 	NoDirect func() bool
-	// DirectBytes counts what is written past the page cache; it may be nil.
+	// DirectBytes counts the bytes written with direct I/O; it may be nil.
 	DirectBytes interface{ Add(float64) }
-	// HugePageBytes counts what is loaded into the page cache in huge pages; it may be nil.
+	// HugePageBytes counts the bytes loaded into the page cache as huge pages; it may be nil.
 	HugePageBytes interface{ Add(float64) }
-	// Accept looks at what Open has found before Open changes anything. Its error is Open's, and the next Open finds the
-	// same.
+	// Accept inspects the recovery result before Open changes anything. If it returns an error, Open fails with it, and
+	// the next Open finds the same state.
 	Accept func(Recovered) error
-	// Checking, if it is set, tells while Open runs how much of the log it has read.
+	// Progress, if set, reports how much of the log Open has verified.
 	Checking *Checking
 	Logger   *slog.Logger     // default slog.Default()
 	Now      func() time.Time // for creation times and rates; default time.Now
@@ -60,7 +62,7 @@ const (
 	maxBootID       = 36
 )
 
-// Validate says what is wrong with the options, if anything.
+// Validate returns an error for the first invalid option.
 func (o Options) Validate() error {
 	switch {
 	case o.FS == nil:
@@ -77,7 +79,7 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// withDefaults fills in what was left zero and turns negative values, which mean "none", into zero.
+// withDefaults sets zero fields to their defaults and turns negative values, which mean "none", into zero.
 func (o Options) withDefaults() Options {
 	o.SegmentBytes = pick(o.SegmentBytes, 256<<20)
 	o.Spare = pick(o.Spare, 2)

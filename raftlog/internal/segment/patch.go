@@ -11,15 +11,15 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A patch restores the bytes that were originally written, so it needs no coordination with readers, and a crash in
-// the middle leaves the frame no worse than it was. Payloads of entries are the same on all replicas and come from one
-// of them. Headers and this package's own frames are local: they can only be corrected by their checksums.
+// A patch restores the bytes that were originally written, so it needs no coordination with readers, and a crash in the
+// middle leaves the frame no worse than it was. Entry payloads are identical on all replicas and are fetched from a
+// peer. Headers and internal frames are local, and can be corrected only from their checksums.
 
 // Source fetches the payload of an entry from another replica. It must have this length and this CRC-32C.
 type Source func(index, term uint64, length, crc uint32) ([]byte, error)
 
-// ErrUnpatchable says that corruption cannot be repaired in place.
-var ErrUnpatchable = errors.New("the corruption cannot be repaired in place")
+// ErrUnpatchable means that corruption cannot be repaired in place.
+var ErrUnpatchable = errors.New("corruption cannot be repaired in place")
 
 // Patch repairs the segment header or the frame that c names, in a log that is not open.
 func Patch(fs vfs.FS, uid [16]byte, c *CorruptError, source Source) error {
@@ -33,14 +33,14 @@ func Patch(fs vfs.FS, uid [16]byte, c *CorruptError, source Source) error {
 	return overwrite(fs, c.File, c.Offset, original)
 }
 
-// Patch repairs the segment header or the frame that c names. It writes even if it reads sound bytes: the page cache
-// may hide corruption on the device.
+// Patch repairs the segment header or the frame that c names. It writes even if the bytes read as intact, because the
+// page cache may hide corruption on the device.
 func (l *Log) Patch(c *CorruptError, source Source) error {
 	s, _ := l.byName(path.Base(c.File))
 	if s == nil {
 		return ErrCompacted
 	}
-	pinned, err := l.Pin(s.head.sequence) // or the file could be recycled before the write
+	pinned, err := l.Pin(s.head.sequence) // otherwise the file could be recycled before the write
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func overwrite(fs vfs.FS, name string, off int64, b []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// restoreAt returns the bytes that belong at the position of c, and whether the file has others.
+// restoreAt returns the correct bytes for the position of c, and whether they differ from the file's.
 func restoreAt(fs vfs.FS, uid [16]byte, c *CorruptError, source Source) (original []byte, changed bool, err error) {
 	_, sequence, ok := parseName(path.Base(c.File))
 	if !ok {
@@ -150,8 +150,8 @@ func restoreFrame(file vfs.File, off int64, seed uint32, source Source) (origina
 	return append(head, payload...), changed, nil
 }
 
-// correctByte changes at most one byte of b so that valid holds, and reports whether it does. It is sound for short
-// fields only: the chance that a wrong correction matches a 32-bit checksum grows with the length.
+// correctByte changes at most one byte of b so that valid returns true, and reports whether it succeeded. It is safe
+// only for short fields: the chance that a wrong correction matches a 32-bit checksum grows with the length.
 func correctByte(b []byte, valid func() bool) bool {
 	if valid() {
 		return true
@@ -167,8 +167,8 @@ func correctByte(b []byte, valid func() bool) bool {
 	return false
 }
 
-// FindPayload looks for the payload of an entry in a log that is not open, passing over other payloads that are
-// corrupt. ErrUnavailable says that no sound copy was found.
+// FindPayload searches a closed log for the payload of an entry, skipping other corrupt payloads. It returns
+// ErrUnavailable if no intact copy is found.
 func FindPayload(fs vfs.FS, dir string, uid [16]byte, index, term uint64) ([]byte, error) {
 	l, err := list(fs, dir)
 	if err != nil {

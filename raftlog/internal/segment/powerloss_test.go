@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// histories are calls that go through every write path. Each ends at the first error.
+// histories are call sequences that cover every write path. Each stops at the first error.
 var histories = map[string]func(*ledger) error{
 	"append": func(g *ledger) error {
 		return steps(g,
@@ -49,7 +49,7 @@ var histories = map[string]func(*ledger) error{
 
 type doing func(g *ledger, l **Log) error
 
-// steps creates or opens the log and does one thing after another.
+// steps creates or opens the log and runs the steps in order.
 func steps(g *ledger, todo ...doing) error {
 	var l *Log
 	var err error
@@ -99,7 +99,7 @@ func compacting(keep uint64) doing {
 	return func(g *ledger, l **Log) error { return (*l).Compact(keep) }
 }
 
-// everyHistory has each history twice: through the page cache, and mostly past it.
+// everyHistory yields each history twice: with the page cache, and mostly with direct I/O.
 func everyHistory(yield func(string, func(*ledger) error) bool) {
 	for name, history := range histories {
 		if !yield(name, history) || !yield(name+directly, history) {
@@ -110,7 +110,7 @@ func everyHistory(yield func(string, func(*ledger) error) bool) {
 
 const directly = ", directly"
 
-// diskOptions adds zeros ahead of the tail, which are operations too, to some histories.
+// diskOptions enables zero-filling, which adds file operations, for some histories.
 func diskOptions(name string, fs vfs.FS) Options {
 	o := testOptions(fs)
 	name, direct := strings.CutSuffix(name, directly)
@@ -123,8 +123,9 @@ func diskOptions(name string, fs vfs.FS) Options {
 	return o
 }
 
-// Every operation of every history meets a power loss, before, inside and after, in every mode of loss; and so does every
-// operation of the recovery that follows. What was synced is there, the rest is a prefix, and the log goes on.
+// A power loss hits before, during and after every operation of every history, in every loss mode, and likewise every
+// operation of the following recovery. Synced data must survive, the rest must be a prefix, and the log must remain
+// usable.
 func TestPowerLossAtEveryOperation(t *testing.T) {
 	for name, history := range everyHistory {
 		t.Run(name, func(t *testing.T) {
@@ -146,7 +147,7 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 	}
 }
 
-// The same with an error instead of a crash: the log stops for good, and what it promised before is there.
+// The same with an error instead of a crash: the log fails permanently, and previously synced data survives.
 func TestErrorAtEveryOperation(t *testing.T) {
 	boom := errors.New("input/output error")
 	for name, history := range everyHistory {
@@ -167,14 +168,15 @@ func TestErrorAtEveryOperation(t *testing.T) {
 	}
 }
 
-// prepareDisk makes the directory above the log's durable, which is its owner's part.
+// prepareDisk makes the log's parent directory durable, which is the caller's responsibility.
 func prepareDisk(fs *vfs.Fault) {
 	if err := errors.Join(fs.MkdirAll("data"), fs.SyncDir("/"), fs.SyncDir("data")); err != nil {
 		panic(err)
 	}
 }
 
-// recovering opens what a crash left, checks it and goes on with it. With again, it crashes the recovery, too.
+// checkRecovery opens a log after a crash, verifies it and appends to it. If again is set, it also crashes the
+// recovery.
 func recovering(t *testing.T, at string, g *ledger, fs *vfs.Fault, again bool) {
 	t.Helper()
 	if again {
@@ -227,7 +229,7 @@ func recovering(t *testing.T, at string, g *ledger, fs *vfs.Fault, again bool) {
 	l.Abandon()
 }
 
-// mayMiss says that there is no log, and that this is no wonder.
+// mayMiss reports whether the log is missing because its creation never completed.
 func (g *ledger) mayMiss(err error) bool { return errors.Is(err, ErrNoLog) && !g.created }
 
 func (g *ledger) createOn(fs vfs.FS) (*Log, error) {
@@ -236,7 +238,8 @@ func (g *ledger) createOn(fs vfs.FS) (*Log, error) {
 	return Create(o, g.base.index, g.base.term, g.hard)
 }
 
-// A full disk stops the log when the next segment can't be made. What is there stays, and with space it goes on.
+// A full disk stops the log when the next segment cannot be created. Existing data survives, and the log continues once
+// there is space.
 func TestFullDisk(t *testing.T) {
 	fs := vfs.NewFault(1)
 	prepareDisk(fs)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// readBytes is how much of a segment is read at once where several entries are wanted.
+	// readBytes is the size of one read that covers several entries.
 	readBytes = 1 << 20
 	// maxReadEntries bounds the entries of one read.
 	maxReadEntries = 4096
@@ -38,7 +38,7 @@ func (l *Log) Term(i uint64) (uint64, error) {
 	return t.term(i), nil
 }
 
-// Locate says where the payload of entry i lies.
+// Locate returns the location of entry i's payload.
 func (l *Log) Locate(i uint64) (Place, error) {
 	var one [1]span
 	s, spans, err := l.plan(i, i+1, 0, one[:0])
@@ -57,8 +57,8 @@ func (p span) place(s *segment) Place {
 
 func (p span) end() int64 { return int64(p.offset) + frameBytes + int64(p.length) }
 
-// plan finds the frames of entries from lo to below hi that one read should fetch: those of one segment, the first one
-// and as many more as lie within readBytes and have no more than budget payload bytes, all together.
+// plan selects the frames of entries in [lo, hi) for one read: the first entry, and as many following ones of the same
+// segment as lie within readBytes and have at most budget payload bytes in total.
 func (l *Log) plan(lo, hi uint64, budget int64, out []span) (*segment, []span, error) {
 	l.mu.RLock()
 	if err := l.readable(lo); err != nil {
@@ -79,7 +79,7 @@ func (l *Log) plan(lo, hi uint64, budget int64, out []span) (*segment, []span, e
 	return s, t.spans(lo, hi, budget, out), nil
 }
 
-// readable is check for a log that may be closed.
+// readable is like check, but also fails if the log is closed.
 func (l *Log) readable(i uint64) error {
 	if l.closed {
 		return ErrClosed
@@ -101,11 +101,11 @@ func (t *table) spans(lo, hi uint64, budget int64, out []span) []span {
 	return out
 }
 
-// extent is how many bytes lie from the first of some frames to the end of the last.
+// extent returns the distance from the start of the first frame to the end of the last.
 func extent(spans []span) int { return int(spans[len(spans)-1].end() - int64(spans[0].offset)) }
 
-// fetch reads the frames of entries from lo on with one read into buf, or a larger buffer that it returns, and calls fn
-// for each after verifying it.
+// fetch reads the frames of entries from lo with one read into buf, or into a larger buffer that it returns. It
+// verifies each frame and calls fn for it.
 func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Entry, Place) error) ([]byte, error) {
 	start, n := int64(spans[0].offset), extent(spans)
 	if cap(buf) < n {
@@ -131,7 +131,7 @@ func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Ent
 	return buf, nil
 }
 
-// verify decodes one frame in b and checks that it is entry i and whole.
+// verify decodes one frame in b and checks that it is entry i and intact.
 func verify(b []byte, seed uint32, i uint64, length uint32) (e Entry, why string) {
 	f, whole := decodeFrame(b, seed)
 	if !whole {
@@ -151,9 +151,9 @@ func verify(b []byte, seed uint32, i uint64, length uint32) (e Entry, why string
 	return e, ""
 }
 
-// Entries returns entries [lo, hi), at least one, and no more than maxBytes of payload in all unless the first one alone
-// is larger. It may return fewer. The payloads belong to the log: they must not be changed, and are there until the caller
-// releases the entries' Memory.
+// Entries returns a prefix of the entries in [lo, hi): at least one, and at most maxBytes of payload unless the first
+// alone is larger. The payloads belong to the log. They must not be modified, and stay valid until the caller releases
+// the entries' Memory.
 func (l *Log) Entries(lo, hi, maxBytes uint64) ([]Entry, error) {
 	var out []Entry
 	budget := int64(min(maxBytes, 1<<62))
@@ -184,7 +184,7 @@ func (l *Log) Entries(lo, hi, maxBytes uint64) ([]Entry, error) {
 	return out, nil
 }
 
-// KeepTail bounds the bytes of the newest entries that stay in memory: Options.TailBytes until it is called.
+// KeepTail sets the size limit of the cache of recent entries. The initial limit is Options.TailBytes.
 func (l *Log) KeepTail(bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -192,20 +192,20 @@ func (l *Log) KeepTail(bytes int64) {
 	l.cache.trim()
 }
 
-// Cached returns entries from lo to below hi that are still in memory: none if lo is not, else at least one, and no more than
-// maxBytes of payload unless the first one alone is larger. The payloads belong to the log: they must not be changed, and are
-// there until the caller releases the entries' Memory.
+// Cached returns cached entries in [lo, hi): none if lo is not cached, otherwise at least one, and at most maxBytes of
+// payload unless the first alone is larger. The payloads belong to the log. They must not be modified, and stay valid
+// until the caller releases the entries' Memory.
 func (l *Log) Cached(lo, hi uint64, maxBytes int64) []Entry {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if l.readable(lo) != nil {
-		return nil // who reads it from the disk learns why
+		return nil // the caller's disk read reports the error
 	}
 	out, _ := l.cache.get(nil, lo, hi, maxBytes)
 	return out
 }
 
-// readMore is cache.get from disk.
+// readMore is like cache.get, but reads from disk.
 func (l *Log) readMore(out []Entry, lo, hi uint64, budget int64) ([]Entry, int64, error) {
 	s, spans, err := l.plan(lo, hi, budget, nil)
 	if err != nil {
@@ -214,7 +214,7 @@ func (l *Log) readMore(out []Entry, lo, hi uint64, budget int64) ([]Entry, int64
 	if len(out) > 0 && int64(spans[0].length) > budget {
 		return out, 0, nil
 	}
-	block := new(memory.Block) // a follower that lags has all of the log read so
+	block := new(memory.Block) // pooled: a lagging follower reads the whole log this way
 	buf := block.Allocate(extent(spans))
 	defer block.Release()
 	_, err = l.fetch(s, lo, spans, buf, func(e Entry, _ Place) error {
@@ -241,8 +241,8 @@ func (l *Log) ReadEntry(i uint64) (Entry, error) {
 	return got, err
 }
 
-// Scan calls fn for every entry in effect from index from to the last, verified, and ends with the first error of fn. The
-// payload is valid until fn returns. Entries appended meanwhile are not part of it.
+// Scan verifies every live entry from index from to the last one and calls fn for it, stopping at the first error. The
+// payload is valid until fn returns. Entries appended during the scan are not included.
 func (l *Log) Scan(from uint64, fn func(Entry, Place) error) error {
 	end := l.Last() + 1
 	scan := scans.Get().(*scan)
@@ -267,7 +267,7 @@ func (l *Log) Scan(from uint64, fn func(Entry, Place) error) error {
 	return nil
 }
 
-// scan is the memory of a Scan, which the next one uses again: who follows the log scans a few entries at a time.
+// scanBuffers are pooled between calls of Scan, because tailing readers scan a few entries at a time.
 type scan struct {
 	buf   []byte
 	spans []span
@@ -275,8 +275,8 @@ type scan struct {
 
 var scans = sync.Pool{New: func() any { return new(scan) }}
 
-// ReadAt fills buf from the payload at p, off bytes into it, unverified: the caller has its own checksums, or uses
-// ReadEntry.
+// ReadAt fills buf from the payload at p, starting off bytes into it, without verification. The caller must have its
+// own checksums, or use ReadEntry.
 func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 	if off < 0 || int64(off)+int64(len(buf)) > int64(p.Length) {
 		return fmt.Errorf("%w: bytes %d to %d of a payload of %d", ErrUnavailable, off, off+len(buf), p.Length)
@@ -295,7 +295,7 @@ func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 	return err
 }
 
-// read is a ReadAt of a segment's file, unless the ring has the bytes.
+// read reads from a segment's file, or from the ring if it holds the bytes.
 func (l *Log) read(s *segment, buf []byte, off int64) (int, error) {
 	if l.direct.read(s.head.sequence, off, buf) {
 		return len(buf), nil
@@ -308,14 +308,15 @@ func (l *Log) read(s *segment, buf []byte, off int64) (int, error) {
 	if end, after := l.extent(s); after > l.o.RingBytes-(end-off) {
 		l.traffic.lagging.Add(int64(len(buf)))
 		if after == 0 {
-			end -= max(l.o.RingBytes, 0) // what the ring has may be on its way to the disk
+			end -= max(l.o.RingBytes, 0) // data in the ring may still be in flight to the disk
 		}
 		l.loadHugePages(file, s, off, min(off+int64(len(buf)), end-end%vfs.HugePage))
 	}
 	return file.ReadAt(buf, off)
 }
 
-// extent is where a segment ends, and how much of the log comes after it. Beyond the segment before the tail that is not counted.
+// extent returns the end of a segment and the number of log bytes after it. For segments older than the tail's
+// predecessor, after is math.MaxInt64.
 func (l *Log) extent(s *segment) (end, after int64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -7,26 +7,26 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// found is what recovery made of a directory. Recovery itself changes nothing, so that it may crash anywhere.
+// recovery is the state read from a directory. Reading it modifies nothing, so a crash during recovery is harmless.
 type found struct {
 	state
 	dir     listing
 	end     cut
-	orphan  string              // a last segment that never got its header, "" if there is none
-	tables  map[*segment]*table // of the closed segments that were scanned
+	orphan  string              // a last segment whose header was never written; empty if none
+	tables  map[*segment]*table // tables of the closed segments that were scanned
 	bootID  string
 	clean   bool
 	topType uint8
 }
 
-// cut is where the frames of the last segment stop.
+// tailEnd describes the end of the frames in the last segment.
 type cut struct {
-	off    int64 // the next frame goes here
+	off    int64 // offset of the next frame
 	synced int64 // frames up to here are known to be durable
-	erase  int64 // torn frames reach up to here; off where there are none
+	erase  int64 // end of the torn frames; equals off if there are none
 }
 
-// recoverDir reads the log. Of segments in which the checkpoint holds every entry only the header is read.
+// recoverDir reads the log. For segments that the checkpoint covers completely, it reads only the header.
 func recoverDir(o *Options, l listing, floor Floor) (*found, error) {
 	segs, err := openHeaders(o, l)
 	if err != nil {
@@ -45,8 +45,8 @@ func recoverDir(o *Options, l listing, floor Floor) (*found, error) {
 	return f, f.scan(o, firstToScan(f.segs, floor), floor.Index)
 }
 
-// dropUnborn takes off a last segment whose header is zeros. A header is durable before any frame, so such a segment has
-// none; if it has, or if it is not the last one, the header was lost.
+// dropUninitialized removes a last segment whose header is all zeros. A header is durable before any frame is written,
+// so such a segment has no frames. If it has, or if it is not the last segment, the header was lost.
 func (f *found) dropUnborn(o *Options, segs []*segment, l listing) ([]*segment, error) {
 	for i, s := range segs {
 		if s.head.sequence != 0 {
@@ -68,7 +68,7 @@ func (f *found) dropUnborn(o *Options, segs []*segment, l listing) ([]*segment, 
 	return segs, nil
 }
 
-// firstFrame returns the offset of the first intact frame header in a segment that has no header, 0 where there is none.
+// firstFrame returns the offset of the first intact frame header in a segment without a header, or 0 if there is none.
 func firstFrame(o *Options, s *segment, sequence uint64) (int64, error) {
 	file, err := o.FS.Open(path.Join(o.Dir, s.name+logSuffix))
 	if err != nil {
@@ -80,8 +80,8 @@ func firstFrame(o *Options, s *segment, sequence uint64) (int64, error) {
 	return behind.first, err
 }
 
-// chain checks that no segment is missing between the first and the last, and takes over what each header says about the
-// segment before it.
+// chain checks that no segment is missing between the first and the last, and applies each header's information about
+// the previous segment.
 func chain(dir string, segs []*segment) error {
 	for i, s := range segs {
 		s.last = s.head.first - 1
@@ -98,16 +98,16 @@ func chain(dir string, segs []*segment) error {
 	return nil
 }
 
-// follow is chain for two segments.
+// follow is chain for two adjacent segments.
 func follow(dir string, prev, s *segment) error {
 	h := &s.head
 	if h.prevSequence != prev.head.sequence {
 		return &CorruptError{File: dir, Index: h.first, Why: fmt.Sprintf(
-			"segment %d is missing: segment %d follows it, but the one before is %d", h.prevSequence, h.sequence, prev.head.sequence)}
+			"segment %d is missing: segment %d follows it, but the previous segment is %d", h.prevSequence, h.sequence, prev.head.sequence)}
 	}
 	if h.prevEnd < headerBytes || h.prevEnd > prev.size || h.prevLast+1 < prev.head.first {
 		return prev.corrupt(dir, prev.size, prev.head.first, fmt.Sprintf(
-			"the next segment says that it ends at byte %d with entry %d", h.prevEnd, h.prevLast))
+			"the next segment's header gives an invalid end for this segment: byte %d, entry %d", h.prevEnd, h.prevLast))
 	}
 	prev.end, prev.link, prev.last, prev.lastTime = h.prevEnd, h.prevLink, h.prevLast, h.prevTime
 	return nil
@@ -119,7 +119,7 @@ func supersedeAll(segs []*segment, i uint64) {
 	}
 }
 
-// firstToScan is the first segment with an entry that the checkpoint lacks, or the last segment.
+// firstToScan returns the first segment with an entry after the checkpoint, or the last segment.
 func firstToScan(segs []*segment, floor Floor) int {
 	for i, s := range segs {
 		if floor.Index == 0 || !s.empty() && s.last > floor.Index {
@@ -129,11 +129,11 @@ func firstToScan(segs []*segment, floor Floor) int {
 	return len(segs) - 1
 }
 
-// scan replays the segments from number from on.
+// scan replays the segments from position from on.
 func (f *found) scan(o *Options, from int, floor uint64) error {
 	r := replay{floor: floor}
 	o.Checking.begin(f.segs[from:])
-	for i, s := range f.segs[:from] { // nothing more is known of these
+	for i, s := range f.segs[:from] { // only the headers of these are known
 		if i == 0 {
 			r.table = &table{first: s.head.first}
 		}
@@ -176,7 +176,7 @@ func (f *found) scanSegment(o *Options, r *replay, i int) error {
 	return nil
 }
 
-// scanTail replays the last segment and decides what the end of its frames means.
+// scanTail replays the last segment and decides whether its frames end in a torn tail or in corruption.
 func (f *found) scanTail(o *Options, r *replay, s *segment, file vfs.File) error {
 	scan := newScanner(file, s.size, &s.head)
 	why, err := r.tail(o.Dir, s, scan)
@@ -189,7 +189,7 @@ func (f *found) scanTail(o *Options, r *replay, s *segment, file vfs.File) error
 	}
 	if behind.vouched {
 		return s.corrupt(o.Dir, scan.off, r.table.last()+1, fmt.Sprintf(
-			"%s; the frame at byte %d says that bytes up to %d were durable", why, behind.by, behind.synced))
+			"%s; the frame at byte %d shows that bytes up to %d were durable", why, behind.by, behind.synced))
 	}
 	f.end = cut{off: scan.off, synced: r.synced, erase: behind.end}
 	return nil

@@ -6,24 +6,24 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// replay is what the frames of one or more segments add up to, taken in order. Recovery, the rebuilding of a table and
-// the check of a copied file all use it.
+// replay accumulates the state of the frames of one or more segments, in order. It is used for recovery, for rebuilding
+// a table, and for verifying a copied file.
 type replay struct {
-	head  header // of the segment at hand
+	head  header // header of the current segment
 	table *table
 
 	last     uint64 // last entry of the log
 	lastTime int64
 	hard     HardState
-	commit   uint64 // the highest that any frame knew
-	synced   int64  // bytes of the segment that a frame knew to be durable
+	commit   uint64 // highest commit index in any frame
+	synced   int64  // highest durable offset in any frame of the segment
 	bootID   string
 	clean    bool   // the last frame was the clean marker
-	floor    uint64 // of entries above this one, topType is the highest type, superseded ones included
+	floor    uint64 // topType is the highest type of any entry after floor, including superseded ones
 	topType  uint8
 }
 
-// begin goes on with the next segment. It says why that can't follow what was replayed, if so.
+// begin starts the next segment. It returns a reason if that segment cannot follow the replayed ones.
 func (r *replay) begin(h header) (why string) {
 	if r.table == nil {
 		r.last, r.lastTime = h.first-1, h.prevTime
@@ -40,7 +40,7 @@ func (r *replay) begin(h header) (why string) {
 	return ""
 }
 
-// frame takes in one frame that lies at off. It says what is wrong with it, if anything.
+// frame processes the frame at off. It returns a reason if the frame is invalid.
 func (r *replay) frame(f *frame, payload []byte, off int64) (why string) {
 	r.clean = false
 	switch f.typ {
@@ -67,19 +67,19 @@ func (r *replay) frame(f *frame, payload []byte, off int64) (why string) {
 func (r *replay) entry(f *frame, off int64) (why string) {
 	t, termBefore := r.table, r.head.termBefore
 	if t.empty() && f.index != t.first {
-		return fmt.Sprintf("entry %d is not the first one named in the header, %d", f.index, t.first)
+		return fmt.Sprintf("first entry is %d, but the header specifies %d", f.index, t.first)
 	}
 	if f.index < t.first || f.index > t.last()+1 {
 		return fmt.Sprintf("entry %d does not follow entry %d", f.index, t.last())
 	}
 	if f.index <= r.last && f.index <= r.commit {
-		return fmt.Sprintf("entry %d supersedes what was committed up to %d", f.index, r.commit)
+		return fmt.Sprintf("entry %d overwrites a committed entry (commit index %d)", f.index, r.commit)
 	}
 	if f.index > t.first {
 		termBefore = t.term(f.index - 1)
 	}
 	if f.term < termBefore {
-		return fmt.Sprintf("entry %d goes back to term %d", f.index, f.term)
+		return fmt.Sprintf("entry %d has term %d, lower than the previous entry's", f.index, f.term)
 	}
 	t.put(f.index, f.term, uint32(off), f.length)
 	r.last, r.lastTime = f.index, f.time
@@ -89,8 +89,8 @@ func (r *replay) entry(f *frame, off int64) (why string) {
 	return ""
 }
 
-// through replays a whole segment that is known to end at byte end. Whatever is wrong is corruption, since a segment is
-// synced before the next one is made.
+// scanTo replays a whole segment that is known to end at offset end. Any error is corruption, because a segment is
+// synced before the next one is created.
 func (r *replay) through(dir string, s *segment, file vfs.File, end int64) error {
 	if why := r.begin(s.head); why != "" {
 		return s.corrupt(dir, 0, s.head.first, why)
@@ -113,7 +113,7 @@ func (r *replay) through(dir string, s *segment, file vfs.File, end int64) error
 	return nil
 }
 
-// closed replays a segment and checks that it ends as the header of the next one says.
+// scanClosed replays a segment and checks that its end matches the next segment's header.
 func (r *replay) closed(dir string, s *segment, file vfs.File, next header) error {
 	if err := r.through(dir, s, file, next.prevEnd); err != nil {
 		return err
@@ -121,12 +121,12 @@ func (r *replay) closed(dir string, s *segment, file vfs.File, next header) erro
 	t := r.table
 	if t.link != next.prevLink || t.last() != next.prevLast {
 		return s.corrupt(dir, t.end, t.last()+1, fmt.Sprintf(
-			"the segment ends with entry %d, the next one says with entry %d", t.last(), next.prevLast))
+			"the segment ends with entry %d, but the next segment's header specifies %d", t.last(), next.prevLast))
 	}
 	return nil
 }
 
-// tail replays the last segment up to where its frames stop, and says why they stop there.
+// tail replays the last segment until its frames stop, and returns the reason why they stop.
 func (r *replay) tail(dir string, s *segment, scan *scanner) (bad, error) {
 	if why := r.begin(s.head); why != "" {
 		return "", s.corrupt(dir, 0, s.head.first, why)

@@ -2,10 +2,10 @@ package segment
 
 import "errors"
 
-// roll closes the tail and starts a segment whose first entry is first and which has room for need bytes of frames. The
-// tail is synced before the new segment exists: so a segment that is followed by another one can't have a torn end.
+// roll closes the tail and starts a segment that begins with entry first and has space for need bytes of frames. The
+// tail is synced before the new segment is created, so only the last segment can have a torn end.
 //
-// On a full disk it waits for space, holding writeMu only, so that segments can be dropped meanwhile.
+// On a full disk it waits for space while holding only writeMu, so that segments can be dropped in the meantime.
 func (l *Log) roll(first uint64, firstTime int64, need int64) error {
 	for {
 		err := l.tryRoll(first, firstTime, need)
@@ -56,7 +56,7 @@ func (l *Log) tryRoll(first uint64, firstTime int64, need int64) error {
 	return nil
 }
 
-// SetSegmentBytes changes Options.SegmentBytes for the segments to come. Spare files of another size go.
+// SetSegmentBytes changes Options.SegmentBytes for new segments. Spare files of another size are deleted.
 func (l *Log) SetSegmentBytes(n int64) error {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
@@ -67,14 +67,14 @@ func (l *Log) SetSegmentBytes(n int64) error {
 	if err := errors.Join(changed.Validate(), l.usable()); err != nil || n == l.o.SegmentBytes {
 		return err
 	}
-	l.o.SegmentBytes = n // whoever reads it has writeMu or jobMu
+	l.o.SegmentBytes = n // its readers hold writeMu or jobMu
 	l.mu.Lock()
 	l.worker.prepared = 0
 	l.mu.Unlock()
 	return l.removeSpares()
 }
 
-// startTail makes s, whose header is durable, the segment that is appended to.
+// startTail makes s, whose header is durable, the active segment.
 func (l *Log) startTail(s *segment, t tail) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,7 +84,7 @@ func (l *Log) startTail(s *segment, t tail) {
 	l.relist()
 }
 
-// keepTable takes over the table of a segment that was just closed.
+// keepTable caches the table of a segment that was just closed and queues its sidecar.
 func (l *Log) keepTable(s *segment, t *table) {
 	l.tables.put(s, t)
 	l.mu.Lock()

@@ -1,6 +1,6 @@
 package segment
 
-// Roll closes the open segment, unless it has no entry in effect, and begins a new one.
+// Roll closes the open segment, unless it has no live entry, and starts a new one.
 func (l *Log) Roll() error {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()

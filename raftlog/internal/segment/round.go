@@ -1,25 +1,25 @@
 package segment
 
-// gatherBytes is from which size on a piece of payload is handed to the gathered write as it is. Smaller ones are copied
-// beside the headers, which costs less than a buffer of their own in the system call.
+// gatherBytes is the size from which a payload buffer is passed to the vectored write without a copy. Smaller ones are
+// copied next to the headers, which costs less than a separate iovec.
 const gatherBytes = 8 << 10
 
 // maxIdleRound bounds the buffer that is kept between rounds.
 const maxIdleRound = 4 << 20
 
-// round is one gathered write: a frame of this package, if any, and entries, laid out one after another.
+// round is one vectored write: an optional internal frame, followed by entries.
 type round struct {
 	ownType    uint8 // 0 = none
 	ownTerm    uint64
 	ownPayload []byte
 	entries    []Entry
 
-	// What encode makes of it.
+	// Output of encode.
 	bufs    [][]byte
-	offsets []uint32 // of the entries' frames in the file
-	checks  []uint32 // their payloads' CRCs
-	end     int64    // in the file
-	link    uint32   // of the last frame
+	offsets []uint32 // file offsets of the entries' frames
+	checks  []uint32 // CRCs of their payloads
+	end     int64    // file offset after the round
+	link    uint32   // crc of the last frame
 
 	buf  []byte // headers, small payloads and padding; bufs points into it
 	mark int    // start of the part of buf that is not in bufs yet
@@ -29,7 +29,7 @@ func (r *round) own(typ uint8, term uint64, payload []byte) {
 	r.ownType, r.ownTerm, r.ownPayload = typ, term, payload
 }
 
-// reset lets go of the caller's memory.
+// reset drops the references to the caller's memory.
 func (r *round) reset() {
 	clear(r.bufs)
 	if cap(r.buf) > maxIdleRound {
@@ -38,8 +38,8 @@ func (r *round) reset() {
 	r.ownType, r.ownPayload, r.entries, r.bufs = 0, nil, nil, r.bufs[:0]
 }
 
-// encode lays the frames out from off on. f gives the fields that all of them share: commit and synced, and the index and
-// time of the log's last entry.
+// encode lays out the frames starting at off. f supplies the shared fields: commit and synced, and the index and time
+// of the log's last entry.
 func (r *round) encode(f frame, off int64, link uint32, seed uint32) {
 	r.prepare()
 	r.end, r.link = off, link
@@ -67,7 +67,7 @@ func (r *round) encode(f frame, off int64, link uint32, seed uint32) {
 	r.flush()
 }
 
-// prepare makes buf large enough at once: bufs points into it, so it may not move.
+// prepare allocates buf at its full size, because bufs points into it and it must not be reallocated.
 func (r *round) prepare() {
 	need := frameBytes + len(r.ownPayload) + frameAlign
 	for i := range r.entries {

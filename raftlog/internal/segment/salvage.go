@@ -9,43 +9,43 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Salvage rewrites a damaged segment so that every intact frame keeps its place and the segment keeps its end. Places
-// in the index stay valid, and no other segment changes: links are computed from the last frame backwards, and four
-// reserved bytes of the header give it the checksum that the first frame needs.
+// Salvage rewrites a corrupt segment so that every intact frame keeps its offset and the segment keeps its end.
+// Locations in the index stay valid, and no other segment changes: links are computed backwards from the last frame,
+// and four reserved header bytes are set so that the header gets the checksum that the first frame needs.
 
 const (
 	// flagSalvaged marks a segment in which entries were replaced. They must not be applied again.
 	flagSalvaged = 2
-	// fillerAt is where the header has the four bytes that set its checksum.
+	// fillerAt is the offset of the four header bytes that adjust its checksum.
 	fillerAt = headerBytes - 8
 )
 
-// Hole is an entry whose payload is damaged. A Mender may change Type, Term and Time.
+// Hole is an entry whose payload is corrupt. A RepairFunc may change Type, Term and Time.
 type Hole struct {
-	File     []byte // the segment as it was found
+	File     []byte // the unrepaired segment
 	Sequence uint64
 	Index    uint64
 	Type     uint8
 	Term     uint64
 	Time     int64
-	Offset   int64 // of the payload in the file
+	Offset   int64 // file offset of the payload
 
-	// Payload and its checksum Check are known if the frame's header is intact. Otherwise Payload is nil, and Term and
-	// Time are those of the entry before.
+	// Payload and its checksum Check are set if the frame's header is intact. Otherwise Payload is nil, and Term and
+	// Time are those of the previous entry.
 	Payload []byte
 	Check   uint32
 
 	// The new payload has at least Min and at most Max bytes.
 	Min, Max int
-	// Superseded says that a later frame replaces the entry.
+	// Superseded means that a later frame replaces the entry.
 	Superseded bool
 }
 
-// Mender returns the payload that takes the place of a damaged one.
+// RepairFunc returns the payload that replaces a corrupt one.
 type Mender func(*Hole) ([]byte, error)
 
-// ErrTruncate is returned by a Mender to give up the entry and all that follow.
-var ErrTruncate = errors.New("the log is truncated")
+// ErrTruncate is returned by a RepairFunc to discard the entry and all later ones.
+var ErrTruncate = errors.New("log truncated")
 
 // salvager rewrites one segment.
 type salvager struct {
@@ -53,11 +53,12 @@ type salvager struct {
 	data []byte
 	head header
 	seed uint32
-	next *header // nil if there is none or it is damaged
-	// floor is the last entry that the segment is known to have. Without it and next, bad frames may be a torn tail.
+	next *header // header of the next segment; nil if missing or corrupt
+	// floor is the last entry that the segment is known to have. Without it and next, invalid frames may be a torn
+	// tail.
 	floor     uint64
 	floorTerm uint64 // its term, 0 if unknown
-	end       int64  // of the frames; 0 if unknown
+	end       int64  // end of the frames; 0 if unknown
 	nextFirst uint64 // first entry of the next segment, 0 if there is none
 	mend      Mender
 
@@ -73,11 +74,12 @@ type salvager struct {
 type placedFrame struct {
 	frame
 	off     int64
-	payload []byte // nil: as in the file
+	payload []byte // nil if unchanged from the file
 }
 
-// Salvage stages a replacement for each damaged segment in dir, and the removal of damaged offsets tables. Floor is the
-// checkpoint. Dropped is shown the intact entries that a truncation gives up. One whole segment is in memory at a time.
+// Salvage stages a replacement for each corrupt segment in dir, and the removal of corrupt offsets tables. floor is the
+// checkpoint. dropped is called for the intact entries that a truncation discards. One whole segment is in memory at a
+// time.
 func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, mend Mender, dropped func(Frame)) error {
 	l, err := list(fs, dir)
 	if err != nil {
@@ -125,8 +127,8 @@ func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, mend Mender,
 	return nil
 }
 
-// MendCopied is Salvage for the bytes of one copied segment, whose header must be intact and whose last entry is given.
-// It changes data.
+// RepairCopied is Salvage for the bytes of one copied segment, whose header must be intact and whose last entry is
+// given. It modifies data.
 func MendCopied(file string, data []byte, last uint64, mend Mender) error {
 	head, err := decodeHeader(data)
 	if err != nil {
@@ -159,7 +161,7 @@ func (s *salvager) stage(fs *vfs.Staged, base string, floor Floor) error {
 	return fs.StageReplace(s.file, s.file, s.data)
 }
 
-// readHeader rebuilds a damaged header from the file's name and the segment before.
+// readHeader reads the header. If it is corrupt, it is rebuilt from the file name and the previous segment.
 func (s *salvager) readHeader(uid [16]byte, n named, prev *salvager, floor Floor) (err error) {
 	if short := max(s.end, headerBytes) - int64(len(s.data)); short > 0 {
 		s.data, s.changed = append(s.data, make([]byte, short)...), true
@@ -195,7 +197,7 @@ func (s *salvager) readHeader(uid [16]byte, n named, prev *salvager, floor Floor
 	return nil
 }
 
-// probe finds the first intact frame header at or behind an offset.
+// probe finds the first intact frame header at or after an offset.
 func (s *salvager) probe(from int64) (placedFrame, bool) {
 	for off := from; off+frameBytes <= s.limit(); off += frameAlign {
 		if le.Uint64(s.data[off+16:]) == 0 { // no frame has index 0, and unused space is mostly zeros
@@ -246,7 +248,7 @@ func (s *salvager) correctHeader(off int64) (frame, bool) {
 	return frame{}, false
 }
 
-// durable reports whether a bad frame at off is corruption rather than a torn tail.
+// durable reports whether an invalid frame at off is corruption rather than a torn tail.
 func (s *salvager) durable(off int64) bool {
 	if s.end > 0 || s.last < s.floor {
 		return true
@@ -259,7 +261,7 @@ func (s *salvager) durable(off int64) bool {
 	return false
 }
 
-// scan lists the frames, with replacements for those that are damaged.
+// scan lists the frames, with replacements for corrupt ones.
 func (s *salvager) scan() error {
 	s.last, s.term, s.time, s.commit = s.head.first-1, s.head.termBefore, s.head.firstTime, s.head.hard.Commit
 	off := int64(headerBytes)
@@ -297,7 +299,7 @@ func (s *salvager) scan() error {
 	return nil
 }
 
-// follows checks the link of an intact header. Once something has changed, the original link is unknown.
+// follows checks the link of an intact header. Once an earlier frame has changed, the original link is unknown.
 func (s *salvager) follows(f *frame) bool {
 	if s.changed {
 		return f.index <= s.last+1
@@ -329,7 +331,7 @@ func (s *salvager) termOf(index uint64) uint64 {
 	return term
 }
 
-// lastHard is the last hard state frame; nil if the header has the newest hard state.
+// lastHard returns the last hard state frame, or nil if the header has the newest hard state.
 func (s *salvager) lastHard() *placedFrame {
 	for i := len(s.frames) - 1; i >= 0; i-- {
 		if s.frames[i].typ == typeHard {
@@ -346,7 +348,7 @@ func (s *salvager) hard() HardState {
 	return s.head.hard
 }
 
-// raiseTerm makes up for a lost hard state frame: the replica's term must not be below that of any entry.
+// raiseTerm compensates for a lost hard state frame: the replica's term must not be below that of any entry.
 func (s *salvager) raiseTerm(least uint64) {
 	hard := s.hard()
 	if hard.Term >= max(least, s.term) {
@@ -365,7 +367,7 @@ func (f *placedFrame) setPayload(payload []byte) {
 	f.payload, f.length, f.check = append([]byte{}, payload...), uint32(len(payload)), crc32c.Sum(payload)
 }
 
-// write puts the frames and the header into data, from the last frame backwards.
+// write encodes the frames and the header into data, from the last frame backwards.
 func (s *salvager) write() {
 	link := s.lastLink()
 	if s.next != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// mendPayload replaces the payload of a frame whose header is intact.
+// repairPayload replaces the payload of a frame whose header is intact.
 func (s *salvager) mendPayload(f placedFrame) error {
 	s.changed = true
 	if !f.isEntry() {
@@ -23,7 +23,7 @@ func (s *salvager) mendPayload(f placedFrame) error {
 	return s.addEntry(f, h)
 }
 
-// hole describes the entry whose frame begins at off. Intact frames continue at behind.
+// hole describes the entry whose frame begins at off. Intact frames continue at resume.
 func (s *salvager) hole(off int64, index uint64, behind int64) *Hole {
 	h := &Hole{File: s.data, Sequence: s.head.sequence, Index: index, Term: s.term, Time: s.time,
 		Offset: off + frameBytes}
@@ -42,7 +42,7 @@ func (s *salvager) addEntry(f placedFrame, h *Hole) error {
 		return err
 	}
 	if len(payload) < h.Min || len(payload) > h.Max {
-		return fmt.Errorf("the replacement of the entry has %d bytes, and must have %d to %d", len(payload), h.Min,
+		return fmt.Errorf("replacement entry has %d bytes, must have %d to %d", len(payload), h.Min,
 			h.Max)
 	}
 	if h.Payload == nil || crc32c.Sum(payload) != h.Check {
@@ -54,8 +54,8 @@ func (s *salvager) addEntry(f placedFrame, h *Hole) error {
 	return nil
 }
 
-// fillGap replaces the bytes from off to the next intact frame header by frames for the entries that lay there. Each
-// begins no later than the original did, and the last one takes up the rest.
+// fillGap replaces the bytes from off to the next intact frame header with frames for the entries that were stored
+// there. Each begins no later than the original did, and the last one fills the rest.
 func (s *salvager) fillGap(off int64) error {
 	s.changed = true
 	last, end, term := s.floor, s.end, s.floorTerm
@@ -88,13 +88,13 @@ func (s *salvager) fillGap(off int64) error {
 		off += frameSpan(int(s.frames[len(s.frames)-1].length))
 	}
 	if open {
-		clear(s.data[off:]) // the remains of the last frames; the menders have read them
+		clear(s.data[off:]) // remnants of the last frames; the repair functions have read them
 		s.end = off
 	}
 	return nil
 }
 
-// fillOwn fills a gap that had no entries with frames of the log's own.
+// fillInternal fills a gap that had no entries with internal frames.
 func (s *salvager) fillOwn(off, end int64) error {
 	hard, boot, clean := frameSpan(hardPayloadBytes), frameSpan(bootPayloadBytes), frameSpan(cleanPayloadBytes)
 	for boots := int64(0); boots < 4; boots++ {
@@ -115,7 +115,7 @@ func (s *salvager) fillOwn(off, end int64) error {
 			return nil
 		}
 	}
-	return errors.New("the damaged bytes belong to no known entry")
+	return errors.New("corrupt bytes belong to no known entry")
 }
 
 func (s *salvager) ownFrame(off int64, typ uint8, term uint64) placedFrame {
@@ -133,8 +133,8 @@ func (s *salvager) ownFrame(off int64, typ uint8, term uint64) placedFrame {
 	return f
 }
 
-// truncate ends the log behind the frames that were scanned. Segments are this one and all later ones. The replica
-// keeps the highest term that it had.
+// truncate ends the log after the scanned frames. segments are this segment and all later ones. The replica keeps the
+// highest term that it had.
 func (s *salvager) truncate(fs *vfs.Staged, dir string, segments []named, floor Floor, dropped func(Frame)) error {
 	end := int64(headerBytes)
 	if n := len(s.frames); n > 0 {
@@ -168,8 +168,8 @@ func (s *salvager) truncate(fs *vfs.Staged, dir string, segments []named, floor 
 	return nil
 }
 
-// FindEntry returns the last frame of an entry in the bytes of a segment that may be damaged elsewhere. The caller must
-// rule out that a frame with a damaged header has superseded it.
+// FindEntry returns the last frame of an entry in the bytes of a segment that may be corrupt elsewhere. The caller must
+// rule out that a frame with a corrupt header has superseded it.
 func FindEntry(uid [16]byte, name string, data []byte, index uint64) (found Frame, ok bool) {
 	_, sequence, _ := parseName(path.Base(name))
 	s := &salvager{data: data, seed: frameSeed(uid, sequence)}
@@ -182,7 +182,7 @@ func FindEntry(uid [16]byte, name string, data []byte, index uint64) (found Fram
 	return found, ok
 }
 
-// FirstEntry returns the first entry of the segment with a file name.
+// FirstEntry returns the index of a segment's first entry, from its file name.
 func FirstEntry(name string) (index uint64, ok bool) {
 	index, _, ok = parseName(path.Base(name))
 	return index, ok

@@ -8,38 +8,39 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// scanner walks the frames of one segment from its header on, following the links.
+// scanner reads the frames of one segment in order, following the links.
 type scanner struct {
 	file vfs.File
-	size int64 // no frame goes beyond
+	size int64 // no frame extends beyond this
 	seed uint32
-	off  int64  // of the next frame
-	link uint32 // which the next frame must carry
+	off  int64  // offset of the next frame
+	link uint32 // link that the next frame must carry
 
-	window []byte // file contents from windowAt on
+	window []byte // file contents from offset at
 	at     int64
 }
 
 const scanWindowBytes = 1 << 20
 
-// newScanner starts behind the segment's header.
+// newScanner returns a scanner positioned after the segment's header.
 func newScanner(file vfs.File, size int64, h *header) *scanner {
 	return &scanner{file: file, size: size, seed: frameSeed(h.uid, h.sequence), off: headerBytes, link: h.crc}
 }
 
-// bad is why there is no valid frame at some offset.
+// stopReason is the reason why there is no valid frame at an offset.
 type bad string
 
 const (
-	badEnd     bad = "the file ends here"
-	badHeader  bad = "the frame header does not match its checksum"
-	badLink    bad = "the frame does not follow the one before it"
-	badLength  bad = "the frame goes beyond the end of the file"
-	badPayload bad = "the payload does not match its checksum"
+	badEnd     bad = "end of file"
+	badHeader  bad = "frame header checksum mismatch"
+	badLink    bad = "frame does not link to the previous frame"
+	badLength  bad = "frame extends beyond the end of the file"
+	badPayload bad = "payload checksum mismatch"
 )
 
-// next returns the next frame and its payload, which is valid until the call after. bad says that there is no valid frame
-// at s.off; frame then is what was read of its header, if that is intact. An error is a failure to read.
+// next returns the next frame and its payload, which is valid until the following call. A non-empty stopReason means
+// that there is no valid frame at s.off; the frame then holds its header, if that is intact. An error is an I/O
+// failure.
 func (s *scanner) next() (frame, []byte, bad, error) {
 	head, err := s.bytes(s.off, frameBytes)
 	if err != nil || head == nil {
@@ -70,7 +71,7 @@ func (s *scanner) next() (frame, []byte, bad, error) {
 	return f, payload, "", nil
 }
 
-// bytes returns n bytes of the file at off, nil where the file is shorter.
+// bytes returns n bytes of the file at off, or nil if the file is shorter.
 func (s *scanner) bytes(off int64, n int) ([]byte, error) {
 	if off+int64(n) > s.size {
 		return nil, nil
@@ -89,25 +90,25 @@ func (s *scanner) bytes(off int64, n int) ([]byte, error) {
 	if err = ignoreEOF(err); err != nil {
 		return nil, err
 	}
-	if got < n { // the file was cut shorter than it said
+	if got < n { // the file is shorter than its reported size
 		return nil, nil
 	}
 	return s.window[:n], nil
 }
 
-// behind is what lies behind a bad frame.
+// lookahead describes the intact frames after an invalid frame.
 type behind struct {
-	first   int64  // offset of the first intact frame header there, 0 where there is none
-	end     int64  // end of the last one's frame, or where the probe began
-	vouched bool   // a frame says that bytes at or above the bad frame's offset were durable
-	by      int64  // its offset
-	synced  uint32 // and what it says
+	first   int64  // offset of the first intact frame header; 0 if none
+	end     int64  // end of the last such frame, or the start of the search
+	vouched bool   // a frame shows that bytes at or after the invalid frame's offset were durable
+	by      int64  // offset of that frame
+	synced  uint32 // its synced field
 }
 
 var zeroBlock [64 << 10]byte
 
-// look probes [from, size) on 8-byte steps for intact frame headers of this segment. It starts at the bad frame itself,
-// which may have an intact header. Blocks that were never written hold no frame and are not read.
+// scanAhead searches [from, size) in 8-byte steps for intact frame headers of this segment. It starts at the invalid
+// frame itself, whose header may be intact. Blocks that were never written hold no frame and are not read.
 func (s *scanner) look(from int64) (behind, error) {
 	found := behind{end: from}
 	ranges, err := s.file.DataRanges(from, s.size)
@@ -129,11 +130,11 @@ func (s *scanner) look(from int64) (behind, error) {
 	return found, nil
 }
 
-// probe looks at every 8-byte step of block, which lies at off, where a whole header fits.
+// probe checks every 8-byte step of block, which starts at file offset off, where a whole header fits.
 func (s *scanner) probe(block []byte, off, from int64, found *behind) {
 	for i := 0; i+frameBytes <= len(block); i += frameAlign {
 		if i%len(zeroBlock) == 0 && i+len(zeroBlock)+frameBytes <= len(block) && bytes.Equal(block[i:i+len(zeroBlock)], zeroBlock[:]) {
-			// Only a header that begins in the last bytes of the zeros could be one, and it would begin with zeros.
+			// A header could start only in the last bytes of the zeros, and it would then begin with zeros.
 			i += len(zeroBlock) - frameAlign
 			continue
 		}

@@ -15,10 +15,10 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-var update = flag.Bool("update", false, "write the scripts' results anew")
+var update = flag.Bool("update", false, "rewrite the expected results in the scripts")
 
-// Scripts in testdata/recovery tell what a log does after a crash or damage. A script is blocks: commands, a line of
-// dashes, and what they print, ended by an empty line. Segments are named by sequence number.
+// The scripts in testdata/recovery specify how a log behaves after a crash or corruption. A script consists of blocks:
+// commands, a line of dashes, and the expected output, ended by an empty line. Segments are named by sequence number.
 func TestRecoveryScripts(t *testing.T) {
 	names, err := filepath.Glob("testdata/recovery/*.txt")
 	if err != nil || len(names) == 0 {
@@ -38,7 +38,7 @@ func TestRecoveryScripts(t *testing.T) {
 	}
 }
 
-// runScript returns the script with its results as they are.
+// runScript returns the script with its actual results.
 func runScript(t *testing.T, text string) string {
 	s := &script{fs: vfs.NewFault(1)}
 	prepareDisk(s.fs)
@@ -165,7 +165,7 @@ func (s *script) checkpoint(a args) error {
 
 func (s *script) compact(a args) error { return s.log.Compact(a.num("keep", 0)) }
 
-// power cuts the power: everything unsynced is dropped, or kept with the word keep.
+// power cuts the power. Unsynced data is dropped, unless the argument keep is given.
 func (s *script) power(a args) error {
 	loss := vfs.DropUnsynced
 	if _, keep := a["keep"]; keep {
@@ -247,7 +247,7 @@ func (s *script) dump(a args) error {
 	return err
 }
 
-// damage flips a bit of a byte of a segment, or of its offsets table with the word table.
+// damage flips a bit in a segment, or in its offsets table if the argument table is given.
 func (s *script) damage(a args) error {
 	name := s.name(a)
 	if _, ok := a["table"]; ok {
@@ -282,7 +282,7 @@ func (s *script) remove(a args) error {
 	return errors.Join(s.fs.Remove(name), s.fs.SyncDir(s.o.Dir))
 }
 
-// begin makes another empty disk.
+// begin switches to a new empty disk.
 func (s *script) begin(a args) error {
 	s.fs = vfs.NewFault(1)
 	prepareDisk(s.fs)

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// byName finds a segment by its file name and returns its used bytes; nil if the log does not have it.
+// byName returns the segment with a file name, and its used bytes. It returns nil if the log has no such segment.
 func (l *Log) byName(name string) (s *segment, end int64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -37,12 +37,12 @@ func (l *Log) VerifyFile(fs vfs.FS, name string) error {
 	case err != nil:
 		return err
 	case h.crc != s.head.crc:
-		return s.corrupt(l.o.Dir, 0, s.head.first, "the header is that of another segment")
+		return s.corrupt(l.o.Dir, 0, s.head.first, "header belongs to another segment")
 	}
 	return new(replay).through(l.o.Dir, s, file, end)
 }
 
-// ScrubTable reads the offsets table of a closed segment through fs, and has it rewritten if it is corrupt.
+// ScrubTable reads the offsets table of a closed segment through fs, and rebuilds it if it is corrupt.
 func (l *Log) ScrubTable(fs vfs.FS, name string) error {
 	s, _ := l.byName(name)
 	if s == nil {

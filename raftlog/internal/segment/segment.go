@@ -8,22 +8,22 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// segment is one file of the log. Its ranges and pins are guarded by Log.mu; the handle guards itself.
+// segment is one file of the log. Its ranges and pins are guarded by Log.mu; the handle has its own lock.
 type segment struct {
 	head header
 	name string // without suffix, in the log's directory
 	size int64  // length of the file
 
-	// Entries in effect here: [head.first, last], none where last is head.first-1. Ranges of the log's segments are
-	// disjoint and ascend with the sequence.
+	// The live entries are [head.first, last]; there are none if last is head.first-1. The ranges of a log's segments
+	// are disjoint and ascend with the sequence.
 	last uint64
 
-	// What the next header says about a closed segment; kept up by the tail for itself.
+	// For a closed segment these come from the next header; the tail maintains its own.
 	end      int64
 	link     uint32
 	lastTime int64
 
-	runs   []run // terms, nil where not known
+	runs   []run // terms; nil if unknown
 	pins   int
 	handle handle
 
@@ -36,7 +36,7 @@ func newSegment(name string, size int64) *segment {
 
 func (s *segment) empty() bool { return s.last < s.head.first }
 
-// supersede takes the entries at and above i out of effect.
+// supersede marks the entries at and above i as superseded.
 func (s *segment) supersede(i uint64) {
 	s.last = max(min(s.last, i-1), s.head.first-1)
 }
@@ -48,7 +48,7 @@ func (s *segment) info(closed bool) Info {
 	}
 }
 
-// corrupt names damage in this segment.
+// corrupt returns a CorruptError for this segment.
 func (s *segment) corrupt(dir string, off int64, index uint64, why string) error {
 	return &CorruptError{File: path.Join(dir, s.name+logSuffix), Offset: off, Index: index, Why: why}
 }
@@ -58,10 +58,10 @@ type handle struct {
 	mu     sync.Mutex
 	file   vfs.File // nil while closed
 	refs   int
-	doomed bool   // the segment is gone; the last reader closes
+	doomed bool   // the segment is removed; the last reader closes the file
 	used   uint64 // tick of the last use, for eviction
 
-	noReadAhead bool // what the system was told about file
+	noReadAhead bool // current read-ahead advice for file
 }
 
 // handles opens segment files on demand and keeps a bounded number open.
@@ -75,7 +75,7 @@ type handles struct {
 	open []*segment
 }
 
-// maxOpenFiles bounds the files of closed segments that are open without a reader.
+// maxOpenFiles limits the files of closed segments that stay open without a reader.
 const maxOpenFiles = 64
 
 // acquire returns the segment's file for reading and holds it until release.
@@ -85,19 +85,20 @@ func (h *handles) acquire(s *segment) (vfs.File, error) {
 	}
 	f, err := h.fs.Open(path.Join(h.dir, s.name+logSuffix))
 	if errors.Is(err, vfs.ErrNotExist) && !s.handle.gone() {
-		err = s.corrupt(h.dir, 0, s.head.first, "the segment file is missing")
+		err = s.corrupt(h.dir, 0, s.head.first, "segment file is missing")
 	}
 	if err != nil {
 		return nil, err
 	}
 	got, err := h.take(s, f)
 	if got != f {
-		_ = f.Close() // somebody else was quicker, or the segment went meanwhile
+		_ = f.Close() // another reader opened it first, or the segment was removed
 	}
 	return got, err
 }
 
-// take takes a reference to the segment's file, which is opened unless it is nil; it returns nil if there is none.
+// take acquires a reference to the segment's file. If the segment has none, it uses opened, or returns nil if that is
+// nil too.
 func (h *handles) take(s *segment, opened vfs.File) (vfs.File, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -121,10 +122,10 @@ func (h *handles) take(s *segment, opened vfs.File) (vfs.File, error) {
 	return s.handle.file, nil
 }
 
-// readsAhead says whether more may be read than is asked for.
+// readsAhead reports whether read-ahead is enabled.
 func (h *handles) readsAhead() bool { return h.noReadAhead == nil || !h.noReadAhead() }
 
-// release ends one acquire.
+// release undoes one acquire.
 func (h *handles) release(s *segment) {
 	s.handle.mu.Lock()
 	defer s.handle.mu.Unlock()
@@ -134,7 +135,7 @@ func (h *handles) release(s *segment) {
 	}
 }
 
-// adopt makes f, open for writing, the file of the tail, with the tail's own reference.
+// adopt sets f, open for writing, as the tail's file, with the tail's own reference.
 func (h *handles) adopt(s *segment, f vfs.File) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -143,7 +144,7 @@ func (h *handles) adopt(s *segment, f vfs.File) {
 	s.handle = handle{file: f, refs: 1, used: h.tick}
 }
 
-// doom ends the use of a segment: no reader gets its file any more. It says whether one still has it.
+// retire prevents new readers from acquiring a segment's file. It reports whether a reader still holds it.
 func (h *handles) doom(s *segment) (busy bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -162,7 +163,8 @@ func (h *handles) doom(s *segment) (busy bool) {
 	return s.handle.refs > 0
 }
 
-// evict closes the file that was idle longest if too many are open. Needs h.mu; the caller's segment has no file.
+// evict closes the least recently used idle file if too many are open. The caller holds h.mu, and its own segment has
+// no open file.
 func (h *handles) evict() {
 	if len(h.open) < maxOpenFiles {
 		return
@@ -187,25 +189,26 @@ func (h *handles) evict() {
 	}
 }
 
-// advise tells the system whether to read ahead, if that has changed. It needs the handle's mutex.
+// advise updates the kernel's read-ahead advice if it has changed. The caller must hold the handle's mutex.
 func (h *handle) advise(noReadAhead bool) {
 	if h.noReadAhead == noReadAhead {
 		return
 	}
 	h.noReadAhead = noReadAhead
 	if f, ok := h.file.(vfs.ReadAheader); ok {
-		_ = f.SetReadAhead(!noReadAhead) // reads return the same bytes without it
+		_ = f.SetReadAhead(!noReadAhead) // only a hint; reads return the same data without it
 	}
 }
 
-// gone says whether the segment is no longer part of the log.
+// isRetired reports whether the segment has been removed from the log.
 func (h *handle) gone() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.doomed
 }
 
-// close needs the handle's mutex. An error of closing a file that was read, or synced before, changes nothing.
+// close closes the file. The caller must hold the handle's mutex. Errors are ignored, because the file was read-only or
+// already synced.
 func (h *handle) close() {
 	if h.file != nil {
 		_ = h.file.Close()

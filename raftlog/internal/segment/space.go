@@ -24,12 +24,12 @@ func (o *Options) keepsSpare(size int64) bool {
 // awaitSpace pauses before a write is retried. It returns false if the write must fail instead.
 func (o *Options) awaitSpace(cause error) bool { return o.AwaitSpace != nil && o.AwaitSpace(cause) }
 
-// wholeBlocks rounds a file size up to the size of a header, which is one block.
+// wholeBlocks rounds a file size up to a multiple of the header size, which is one block.
 func wholeBlocks(n int64) int64 { return (n + headerBytes - 1) / headerBytes * headerBytes }
 
 // ReleaseUnused frees the spare files, and the part of the open segment's preallocation that exceeds a new segment's.
 func (l *Log) ReleaseUnused() error {
-	// The writer may be waiting for the very space that is to be freed. Its segment is full then.
+	// The writer may be waiting for the very space that this call frees. Its segment is full in that case.
 	idle := l.writeMu.TryLock()
 	if idle {
 		defer l.writeMu.Unlock()
@@ -57,7 +57,8 @@ func (l *Log) removeSpares() error {
 	}
 }
 
-// shrinkTail truncates the open segment so that about keep bytes of it are unused. It needs writeMu and jobMu.
+// shrinkTail truncates the open segment so that about keep bytes of it are unused. The caller must hold writeMu and
+// jobMu.
 func (l *Log) shrinkTail(keep int64) error {
 	s := l.tail.seg
 	size := wholeBlocks(s.end + keep)
@@ -90,7 +91,7 @@ func (l *Log) RollAbove(minBytes int64) error {
 	return nil
 }
 
-// DropOlderFloor tells the log that only the newest checkpoint is left, which becomes the limit of Compact.
+// DropOlderFloor records that only the newest checkpoint remains, which becomes the limit of Compact.
 func (l *Log) DropOlderFloor() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,40 +7,40 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// state is the log as it is in memory: guarded by Log.mu once the log runs, and built by recovery before.
+// state is the in-memory state of the log. Recovery builds it; once the log runs, Log.mu guards it.
 type state struct {
-	segs []*segment // by sequence; the last one is the tail's
-	live []*segment // those of them, without the tail's, that hold entries in effect: ranges ascend
+	segs []*segment // sorted by sequence; the last one is the tail
+	live []*segment // closed segments that hold live entries, in ascending order
 	tail tail
 
-	base     run // entry before the first one kept
+	base     run // the entry before the first retained one
 	last     uint64
 	lastTime int64 // log time of the last entry
 	hard     HardState
 	hardOurs bool // hard was appended since the log was opened
 	commit   uint64
 	durable  uint64 // everything up to here is synced
-	syncTo   uint64 // what durable will be when the running sync is through
+	syncTo   uint64 // value of durable once the running sync completes
 	floors   [2]uint64
 }
 
-// tail is the segment that is appended to.
+// tail is the active segment, which receives appends.
 type tail struct {
 	seg     *segment
 	file    vfs.File
 	seed    uint32
-	table   *table // shared with nobody until the segment is closed
+	table   *table // not shared until the segment is closed
 	synced  int64  // bytes known to be durable
-	syncing int64  // a sync has begun that covers the file up to here
+	syncing int64  // a started sync covers the file up to here
 }
 
-// takes says whether entry i may be written into the tail: its table has no room for an entry below its first one, nor
-// for a gap behind it.
+// accepts reports whether entry i may be written to the tail. Its table cannot hold an entry below its first one, or a
+// gap after its last.
 func (t *tail) takes(i uint64) bool {
 	return i == t.table.first || i > t.table.first && i <= t.table.last()+1
 }
 
-// relist works out live and base after segments came, went or were superseded.
+// relist recomputes live and base after segments were added, removed or superseded.
 func (st *state) relist() {
 	st.live = st.live[:0:0]
 	closed := st.segs[:len(st.segs)-1]
@@ -56,7 +56,7 @@ func (st *state) relist() {
 	st.base = run{oldest.head.first - 1, oldest.head.termBefore}
 }
 
-// supersede takes entries at and above i out of effect, which is about to be entered in the tail's table.
+// supersede marks the entries at and above i as superseded, just before i is added to the tail's table.
 func (st *state) supersede(i uint64) {
 	if n := len(st.live); n > 0 && st.live[n-1].last >= i {
 		supersedeAll(st.live, i)
@@ -65,18 +65,18 @@ func (st *state) supersede(i uint64) {
 	st.durable, st.syncTo = min(st.durable, i-1), min(st.syncTo, i-1)
 }
 
-// check says whether entry i is there.
+// check returns an error unless entry i is in the log.
 func (st *state) check(i uint64) error {
 	if i <= st.base.index {
-		return fmt.Errorf("%w: %d, the first one kept is %d", ErrCompacted, i, st.base.index+1)
+		return fmt.Errorf("%w: index %d, first retained index is %d", ErrCompacted, i, st.base.index+1)
 	}
 	if i > st.last {
-		return fmt.Errorf("%w: %d, the last one is %d", ErrUnavailable, i, st.last)
+		return fmt.Errorf("%w: index %d, last index is %d", ErrUnavailable, i, st.last)
 	}
 	return nil
 }
 
-// find returns the segment that holds entry i, which is there, and its table where that is the tail's.
+// find returns the segment that holds entry i, which must exist, and its table if it is the tail.
 func (st *state) find(i uint64) (*segment, *table) {
 	if st.tail.table.holds(i) {
 		return st.tail.seg, st.tail.table
@@ -85,8 +85,8 @@ func (st *state) find(i uint64) (*segment, *table) {
 	return st.live[n-1], nil
 }
 
-// termOf finds the term of entry i, base.index <= i <= last, without reading a file. Where it can't it returns the segment
-// whose table knows.
+// termOf returns the term of entry i, base.index <= i <= last, without reading a file. If that is impossible, it
+// returns the segment whose table has the term.
 func (st *state) termOf(i uint64) (uint64, *segment) {
 	if i == st.base.index {
 		return st.base.term, nil
@@ -99,7 +99,7 @@ func (st *state) termOf(i uint64) (uint64, *segment) {
 	if s.runs != nil {
 		return termAt(s.runs, i), nil
 	}
-	after := st.tail.seg // terms never fall: where both ends of a segment have one term, all of it has
+	after := st.tail.seg // terms never decrease: if both ends of a segment have the same term, all its entries do
 	if n < len(st.live) {
 		after = st.live[n]
 	}

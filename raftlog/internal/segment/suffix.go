@@ -6,8 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// OpenSuffix opens the segments that hold the hard state and the entries after index, and ignores older ones, which
-// may be corrupt. It changes nothing. The result is for reading only, and is closed by Abandon.
+// OpenSuffix opens the segments that hold the hard state and the entries after index, and ignores older ones, which may
+// be corrupt. It modifies nothing. The result is read-only and must be closed with Abandon.
 func OpenSuffix(o Options, index uint64) (*Log, Recovered, error) {
 	all, err := list(o.FS, o.Dir)
 	if err != nil {
@@ -31,7 +31,7 @@ func OpenSuffix(o Options, index uint64) (*Log, Recovered, error) {
 	return l, l.recovered(f, Floor{}), nil
 }
 
-// withoutFiles leaves some names out of listings.
+// withoutFiles hides some names from directory listings.
 type withoutFiles struct {
 	vfs.FS
 	hidden []string

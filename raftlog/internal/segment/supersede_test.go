@@ -7,14 +7,14 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestSupersedingEntryMayHaveALowerTerm: a follower may hold an entry of a leader that lost, and be given, by a later
-// leader, one of an earlier term at the same index. (Found by simulation seed 30 of raftlog.)
+// TestSupersedingEntryMayHaveALowerTerm covers a follower that holds an entry from a deposed leader and receives, from
+// a later leader, an entry of an earlier term at the same index. (Found by simulation seed 30 of raftlog.)
 func TestSupersedingEntryMayHaveALowerTerm(t *testing.T) {
 	for _, roll := range []bool{false, true} {
 		fs := vfs.NewFault(1)
 		l, err := Create(testOptions(fs), 1, 1, HardState{Term: 1})
 		must.OK(t, err)
-		must.OK(t, fs.SyncDir("")) // the directory above the log's is not its own
+		must.OK(t, fs.SyncDir("")) // the log does not sync this parent directory
 		must.OK(t, l.Append(&HardState{Term: 5}, append(entries(2, 4, 4, 50), entries(5, 6, 5, 50)...)))
 		if roll {
 			must.OK(t, l.Roll())

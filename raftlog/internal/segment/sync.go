@@ -1,6 +1,6 @@
 package segment
 
-// Sync makes everything durable that was appended before the call. It may run while another goroutine appends.
+// Sync makes all earlier appends durable. It may run while another goroutine appends.
 func (l *Log) Sync() error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
@@ -11,11 +11,11 @@ func (l *Log) Sync() error {
 	return l.syncTail()
 }
 
-// earlySyncBytes is how much has to be without a sync for RollNears to care.
+// earlySyncBytes is the minimum number of unsynced bytes for which NearRoll returns true.
 const earlySyncBytes = 1 << 20
 
-// RollNears says that more of the tail waits for a sync to begin than the tail has room left. Appends stand still while a roll syncs the tail, so
-// who syncs at intervals should do it now.
+// NearRoll reports whether the tail has more bytes waiting for a sync than it has free space. Appends block while a
+// roll syncs the tail, so a caller that syncs periodically should sync now.
 func (l *Log) RollNears() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -24,7 +24,7 @@ func (l *Log) RollNears() bool {
 	return waiting >= earlySyncBytes && waiting > t.seg.size-t.seg.end
 }
 
-// syncTail needs l.syncMu, which keeps the tail from being replaced.
+// syncTail syncs the tail. The caller must hold l.syncMu, which keeps the tail from being replaced.
 func (l *Log) syncTail() error {
 	l.mu.Lock()
 	file, end := l.tail.file, l.tail.seg.end

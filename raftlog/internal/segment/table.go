@@ -11,21 +11,21 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// run says that entries from index on have this term, up to the next run.
+// run is a range of entries with the same term, from index up to the next run.
 type run struct{ index, term uint64 }
 
-// table says where the entries of one segment lie. Superseded frames are not in it. The tail's table grows; a closed
+// table holds the offsets of one segment's entries, without superseded frames. The tail's table grows; a closed
 // segment's is immutable.
 type table struct {
 	first   uint64
-	offsets []uint32 // of the frames, by index-first
+	offsets []uint32 // frame offsets, by index-first
 	lengths []uint32 // payload bytes
-	runs    []run    // of terms, ascending; the first one starts at first
+	runs    []run    // term runs, ascending; the first one starts at first
 	end     int64    // used bytes of the segment
 	link    uint32   // crc of the last frame
 }
 
-// last is first-1 in an empty table.
+// last returns the last index, or first-1 if the table is empty.
 func (t *table) last() uint64 { return t.first + uint64(len(t.offsets)) - 1 }
 
 func (t *table) empty() bool { return len(t.offsets) == 0 }
@@ -45,7 +45,7 @@ func termAt(runs []run, i uint64) uint64 {
 	return runs[n-1].term
 }
 
-// put enters entry i, at most last()+1, and drops everything at or above it first.
+// put adds entry i, which is at most last()+1, after dropping all entries at or above i.
 func (t *table) put(i, term uint64, offset, length uint32) {
 	t.cut(i)
 	t.offsets = append(t.offsets, offset)
@@ -66,7 +66,7 @@ func (t *table) cut(i uint64) {
 	}
 }
 
-// bytes is roughly what the table costs in memory.
+// bytes returns the approximate memory size of the table.
 func (t *table) bytes() int64 { return int64(len(t.offsets))*8 + int64(len(t.runs))*16 + 128 }
 
 const (
@@ -74,7 +74,7 @@ const (
 	tableHeaderBytes = 72
 )
 
-// encode is the sidecar's bytes.
+// encode returns the content of the sidecar file.
 func (t *table) encode(uid [16]byte, sequence uint64) []byte {
 	b := make([]byte, 0, tableHeaderBytes+16*len(t.runs)+8*len(t.offsets)+4)
 	b = append(b, tableMagic...)
@@ -93,16 +93,16 @@ func (t *table) encode(uid [16]byte, sequence uint64) []byte {
 	return le.AppendUint32(b, crc32c.Sum(b))
 }
 
-var errBadTable = errors.New("offsets table is damaged")
+var errBadTable = errors.New("offsets table is corrupt")
 
-// decodeTable reads a sidecar and checks that it is the one of (uid, sequence, first) and makes sense.
+// decodeTable decodes a sidecar and checks that it is valid and belongs to (uid, sequence, first).
 func decodeTable(b []byte, uid [16]byte, sequence, first uint64) (*table, error) {
 	if len(b) < tableHeaderBytes+4 || string(b[:8]) != tableMagic || le.Uint32(b[8:]) != formatVersion {
 		return nil, fmt.Errorf("%w: no table header", errBadTable)
 	}
 	body := b[:len(b)-4]
 	if crc32c.Sum(body) != le.Uint32(b[len(b)-4:]) {
-		return nil, fmt.Errorf("%w: checksum", errBadTable)
+		return nil, fmt.Errorf("%w: checksum mismatch", errBadTable)
 	}
 	count, runs, end := le.Uint64(b[48:]), le.Uint64(b[56:]), le.Uint64(b[64:])
 	size := uint64(len(body) - tableHeaderBytes)
@@ -110,7 +110,7 @@ func decodeTable(b []byte, uid [16]byte, sequence, first uint64) (*table, error)
 	case [16]byte(b[16:32]) != uid, le.Uint64(b[32:]) != sequence, le.Uint64(b[40:]) != first:
 		return nil, fmt.Errorf("%w: it belongs to another segment", errBadTable)
 	case count > size/8, runs > size/16, 8*count+16*runs != size, runs > count, end > math.MaxUint32:
-		return nil, fmt.Errorf("%w: lengths", errBadTable)
+		return nil, fmt.Errorf("%w: invalid lengths", errBadTable)
 	}
 	t := &table{
 		first: first, end: int64(end), link: le.Uint32(b[12:]),
@@ -127,7 +127,7 @@ func decodeTable(b []byte, uid [16]byte, sequence, first uint64) (*table, error)
 	return t, t.check()
 }
 
-// check holds what lookups rely on. The checksum was right, so this fails for a program's fault only.
+// check verifies the invariants that lookups rely on. The checksum has already matched, so only a bug can make it fail.
 func (t *table) check() error {
 	if !t.empty() && (len(t.runs) == 0 || t.runs[0].index != t.first) {
 		return fmt.Errorf("%w: no term for the first entry", errBadTable)
@@ -147,7 +147,7 @@ func (t *table) check() error {
 	return nil
 }
 
-// writeTable writes the sidecar beside the segment whose path without suffix is base, and makes it durable.
+// writeTable durably writes the sidecar of the segment whose path without suffix is base.
 func writeTable(fs vfs.FS, base string, uid [16]byte, sequence uint64, t *table) error {
 	return vfs.ReplaceFile(fs, base+tableSuffix, t.encode(uid, sequence))
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// maxTableBytes bounds the offsets tables of closed segments that are kept in memory.
+// maxTableBytes limits the memory of the cached offsets tables of closed segments.
 const maxTableBytes = 16 << 20
 
-// tables holds the offsets tables of closed segments that were used last.
+// tables is an LRU cache of the offsets tables of closed segments.
 type tables struct {
 	mu    sync.Mutex
 	held  map[*segment]*heldTable
@@ -35,7 +35,7 @@ func (t *tables) get(s *segment) *table {
 	return h.table
 }
 
-// put keeps a table, and drops those that were idle longest beyond the bound.
+// put caches a table and evicts the least recently used ones beyond the limit.
 func (t *tables) put(s *segment, tab *table) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,7 +100,7 @@ func (l *Log) loadTable(s *segment) (*table, error) {
 		return t, nil
 	}
 	if !errors.Is(err, vfs.ErrNotExist) {
-		l.o.Logger.Warn("offsets table not usable, rebuilding it", "file", l.path(s)+tableSuffix, "error", err)
+		l.o.Logger.Warn("offsets table is invalid; rebuilding it", "file", l.path(s)+tableSuffix, "err", err)
 	}
 	file, err := l.files.acquire(s)
 	if err != nil {
@@ -124,7 +124,7 @@ func rebuildTable(dir string, s *segment, file vfs.File) (*table, error) {
 		return nil, err
 	}
 	if r.table.link != s.link {
-		return nil, s.corrupt(dir, s.end, r.table.last()+1, "the next segment follows another frame than the last one here")
+		return nil, s.corrupt(dir, s.end, r.table.last()+1, "the next segment's header does not link to this segment's last frame")
 	}
 	return r.table, nil
 }

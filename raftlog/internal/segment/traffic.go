@@ -6,42 +6,43 @@ import (
 )
 
 const (
-	// trafficWindow is how long the log is watched for one decision.
+	// trafficWindow is the measurement interval for one decision.
 	trafficWindow = 100 * time.Millisecond
-	// directRate is from how many bytes a second on direct writes pay. Below it the page cache costs little. A disk that is slower brings
-	// the log below it, and so back to the page cache.
+	// directRate is the write rate, in bytes per second, from which direct I/O pays off. Below it the page cache is
+	// cheap. A slower disk pushes the rate below it, which returns the log to the page cache.
 	directRate = 100e6
-	// Each direct write waits for the device, so writes have to be large on average: directWrite if a sync follows them anyway, which is taken
-	// to be so from one sync in syncedShare writes on, and else unsyncedWrite.
+	// Each direct write waits for the device, so writes must be large on average: directWrite if a sync follows them
+	// anyway, which is assumed from one sync per syncedShare writes, and otherwise unsyncedWrite.
 	directWrite   = 128 << 10
 	unsyncedWrite = 768 << 10
 	syncedShare   = 4
-	// Readers lag when they take more than one part in laggingShare of what is written from further back than the ring reaches. The page cache
-	// then gets everything until they have not done so for laggingPause.
+	// Readers count as lagging when their reads from beyond the ring exceed 1/laggingShare of the bytes written. All
+	// writes then use the page cache until no reader has lagged for laggingPause.
 	laggingShare = 8
 	laggingPause = 2 * time.Second
 )
 
-// traffic decides whether the log is written past the page cache: while it grows fast, by large writes, and no reader would miss the cache.
+// traffic decides whether the log uses direct I/O: while it grows fast, with large writes, and no reader needs the page
+// cache.
 type traffic struct {
-	lagging atomic.Int64 // bytes that were read in this window from further back than the ring reaches
+	lagging atomic.Int64 // bytes read from beyond the ring in this window
 	syncs   atomic.Int64 // in this window
 
 	// Owned by the holder of Log.writeMu.
-	began         time.Time // this window
+	began         time.Time // start of this window
 	bytes, writes int64
-	paused        time.Time // until
+	paused        time.Time // end of the pause
 	direct        bool
 }
 
-// write counts a write, and says whether it shall be a direct one.
+// write records a write and reports whether it should use direct I/O.
 func (t *traffic) write(now time.Time, bytes int64) bool {
 	if took := now.Sub(t.began); took >= trafficWindow || took < 0 {
 		fast := took > 0 && float64(t.bytes) >= directRate*took.Seconds()
 		if lagging := t.lagging.Swap(0); fast && lagging > t.bytes/laggingShare {
 			t.pause(now)
 		}
-		paused := now.Before(t.paused) && t.paused.Sub(now) <= laggingPause // else the clock was set back
+		paused := now.Before(t.paused) && t.paused.Sub(now) <= laggingPause // a longer pause means that the clock was set back
 		large := int64(directWrite)
 		if t.syncs.Swap(0)*syncedShare < t.writes {
 			large = unsyncedWrite
@@ -54,5 +55,5 @@ func (t *traffic) write(now time.Time, bytes int64) bool {
 	return t.direct
 }
 
-// pause leaves everything to the page cache for laggingPause.
+// pause disables direct I/O for laggingPause.
 func (t *traffic) pause(now time.Time) { t.paused, t.direct = now.Add(laggingPause), false }

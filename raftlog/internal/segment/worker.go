@@ -10,8 +10,9 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 )
 
-// worker does what appends should not wait for: sidecars of closed segments, a spare file for the next one, and zeros
-// ahead of the tail. One goroutine, one job at a time; with Options.Foreground no goroutine, and poke does the jobs.
+// worker does the background work that appends should not wait for: writing sidecars of closed segments, preparing a
+// spare file for the next segment, and zero-filling ahead of the tail. It runs one job at a time on one goroutine. With
+// Options.Foreground there is no goroutine, and poke runs the jobs.
 type worker struct {
 	ahead ahead
 
@@ -19,12 +20,12 @@ type worker struct {
 	quit      chan struct{}
 	done      chan struct{}
 	once      sync.Once
-	finishing atomic.Bool // sidecars only, then end
-	stopped   atomic.Bool // nothing more
-	prepared  uint64      // the last tail for which a spare was made; guarded by Log.mu
+	finishing atomic.Bool // write the remaining sidecars, then exit
+	stopped   atomic.Bool // run no more jobs
+	prepared  uint64      // the last tail for which a spare was prepared; guarded by Log.mu
 }
 
-// sidecarJob is a table that is to be written beside its segment.
+// sidecarJob is a table to be written as its segment's sidecar.
 type sidecarJob struct {
 	seg   *segment
 	table *table
@@ -51,8 +52,8 @@ func (l *Log) start() {
 	}()
 }
 
-// poke lets the worker look for work, if there is some. The caller holds no lock but writeMu. Those that hold locks, or only read, notify wake:
-// with Options.Foreground the work then waits for the next append.
+// poke wakes the worker if a job is due. The caller may hold only writeMu. Callers that hold other locks, and readers,
+// notify wake instead; with Options.Foreground their work then waits for the next append.
 func (w *worker) poke(l *Log) {
 	switch {
 	case !l.due():
@@ -63,7 +64,7 @@ func (w *worker) poke(l *Log) {
 	}
 }
 
-// finish writes the sidecars that are due and ends the worker.
+// finish writes the pending sidecars and stops the worker.
 func (w *worker) finish(l *Log) {
 	w.finishing.Store(true)
 	w.end()
@@ -72,7 +73,7 @@ func (w *worker) finish(l *Log) {
 	}
 }
 
-// stop ends the worker after the job at hand.
+// stop stops the worker after the current job.
 func (w *worker) stop() {
 	w.stopped.Store(true)
 	w.end()
@@ -86,7 +87,7 @@ func (w *worker) end() {
 	<-w.done
 }
 
-// doJobs does jobs until none is left.
+// doJobs runs jobs until none is left.
 func (l *Log) doJobs() {
 	for l.doJob() {
 	}
@@ -102,7 +103,7 @@ func (l *Log) doJob() bool {
 	return job != nil
 }
 
-// due says whether there may be a job. It costs less than to wake the worker for nothing after every append.
+// due reports whether there may be a job. It is cheaper than waking the worker after every append.
 func (l *Log) due() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -110,14 +111,14 @@ func (l *Log) due() bool {
 	return len(l.sidecars) > 0 || l.worker.ahead.due(seg.end, l.o.ZeroAhead) || l.wantsSpare()
 }
 
-// wantsSpare needs mu.
+// wantsSpare reports whether a spare should be prepared. The caller must hold mu.
 func (l *Log) wantsSpare() bool {
 	seg := l.tail.seg
 	return l.o.Spare > 0 && seg.end > seg.size/2 && l.worker.prepared != seg.head.sequence && l.spares.count() == 0 &&
 		l.o.Space.State().Level == diskspace.Normal
 }
 
-// nextJob decides what is to be done, nil for nothing. What it returns must be called before jobMu is given up.
+// nextJob returns the next job, or nil. The job must run before jobMu is released.
 func (l *Log) nextJob() func() {
 	w := &l.worker
 	l.mu.Lock()
@@ -144,21 +145,22 @@ func (l *Log) nextJob() func() {
 	return nil
 }
 
-// writeSidecar writes the offsets table of a closed segment. It is derived: a failure costs a scan later, no more.
+// writeSidecar writes the offsets table of a closed segment. The table is derived data, so a failure only costs a later
+// scan.
 func (l *Log) writeSidecar(job sidecarJob) {
 	if job.seg.handle.gone() {
 		return
 	}
 	if err := writeTable(l.o.FS, l.path(job.seg), l.o.UID, job.seg.head.sequence, job.table); err != nil {
-		l.o.Logger.Warn("offsets table not written; it is rebuilt when needed", "file", l.path(job.seg)+tableSuffix, "error", err)
+		l.o.Logger.Warn("failed to write offsets table; it will be rebuilt on demand", "file", l.path(job.seg)+tableSuffix, "err", err)
 	}
 	if err := l.trim(job.seg); err != nil {
-		l.o.Logger.Warn("closed segment not cut to what it uses", "file", l.path(job.seg)+logSuffix, "error", err)
+		l.o.Logger.Warn("failed to trim closed segment", "file", l.path(job.seg)+logSuffix, "err", err)
 	}
 }
 
-// trim gives back the space of a segment that was closed early. The header of the next segment, which is durable, says
-// where this one ends; nothing reads beyond. A file that is nearly full keeps its size, to be recycled.
+// trim frees the unused space of a segment that was closed early. The next segment's header, which is durable, records
+// where this one ends, and nothing reads beyond that. A nearly full file keeps its size, so that it can be recycled.
 func (l *Log) trim(s *segment) error {
 	end := wholeBlocks(s.end)
 	if s.size-end <= s.size/4 {
@@ -177,8 +179,8 @@ func (l *Log) trim(s *segment) error {
 	return nil
 }
 
-// prepareSpare makes a file from which the next segment can be made without waiting for blocks. Roll makes one itself
-// where this fails.
+// prepareSpare preallocates a file for the next segment, so that the roll need not wait for allocation. If this fails,
+// roll allocates one itself.
 func (l *Log) prepareSpare() {
 	defer l.o.Space.Refresh()
 	name, size := l.spares.newName(), l.o.Space.Refresh().SegmentBytes(l.o.SegmentBytes)
@@ -187,7 +189,7 @@ func (l *Log) prepareSpare() {
 		err = file.Close()
 	}
 	if err != nil {
-		l.o.Logger.Warn("no spare segment prepared", "dir", l.o.Dir, "error", err)
+		l.o.Logger.Warn("failed to prepare spare segment", "dir", l.o.Dir, "err", err)
 		return
 	}
 	l.spares.put(spare{name: name, size: size})

@@ -6,7 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// write puts pieces at the tail's end, which they move to end: through the page cache, or past it. It needs writeMu.
+// write appends pieces to the tail, which then ends at end, through the page cache or with direct I/O. The caller must
+// hold writeMu.
 func (l *Log) write(pieces [][]byte, end int64) error {
 	t := &l.tail
 	l.worker.ahead.claim(end)
@@ -31,14 +32,15 @@ func (l *Log) write(pieces [][]byte, end int64) error {
 	}
 }
 
-// leaveDirect goes back to the page cache: for good where the system has no direct writes, and for a while where it lacks memory or files.
+// leaveDirect falls back to the page cache: permanently if the system does not support direct I/O, and temporarily if
+// it lacks memory or file descriptors.
 func (l *Log) leaveDirect(cause error) {
 	if errors.Is(cause, errors.ErrUnsupported) {
-		l.o.Logger.Info("the log is written through the page cache alone", "dir", l.o.Dir, "reason", cause)
+		l.o.Logger.Info("direct I/O is not supported; using the page cache", "dir", l.o.Dir, "reason", cause)
 		l.direct.fs = nil
 		return
 	}
-	l.o.Logger.Info("the log is written through the page cache for now", "dir", l.o.Dir, "reason", cause)
+	l.o.Logger.Info("direct I/O is temporarily unavailable; using the page cache", "dir", l.o.Dir, "reason", cause)
 	l.traffic.pause(l.o.Now())
 }
 
@@ -46,7 +48,7 @@ func (l *Log) wantsDirect(bytes int64) bool {
 	return l.direct.fs != nil && l.traffic.write(l.o.Now(), bytes) && (l.o.NoDirect == nil || !l.o.NoDirect())
 }
 
-// writeDirect says with an error whether a write was begun.
+// writeDirect writes with direct I/O. On error, began reports whether a write was started.
 func (l *Log) writeDirect(pieces [][]byte, end int64) (began bool, err error) {
 	d, t := &l.direct, &l.tail
 	if !d.on() {
