@@ -10,18 +10,18 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DescribeAcls, CreateAcls and DeleteAcls, v0-v3: the rules about who may do what.
+// DescribeAcls, CreateAcls and DeleteAcls, v0-v3: manage ACLs.
 //
 // v1 prefixed patterns (KIP-290); v2 flexible; v3 users as resources. Before version 1 all patterns are literal.
 //
-// Where permissions are off the answer is SECURITY_DISABLED, as from Apache Kafka without an authorizer. MirrorMaker and others know that code,
-// and go on without permissions.
+// With authorization disabled the response is SECURITY_DISABLED, as from Apache Kafka without an authorizer.
+// MirrorMaker and other tools recognize that code and continue without ACLs.
 
 func (f *Front) noPermissions() error {
 	if f.authorizer != nil && f.authorizer.Settings().On {
 		return nil
 	}
-	return faultf(securityDisabled, "permissions are off (authorizer.class.name): whoever may connect may do everything")
+	return faultf(securityDisabled, "authorization is disabled; set authorizer.class.name to use ACLs")
 }
 
 func (f *Front) describeACLs(r *kafka.Request) kafka.Reply {
@@ -52,7 +52,7 @@ func (f *Front) describeACLs(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-// aclFilter reads a filter. Numbers that can't be are 0, which is unknown as well.
+// aclFilter builds and validates a filter. Negative enum values become 0, which means unknown.
 func aclFilter(kind, match, operation, permission int8, name, principal, host *string) (controller.ACLFilter, error) {
 	f := controller.ACLFilter{
 		Type: image.ResourceType(max(kind, 0)), Match: image.PatternType(max(match, 0)), Name: name, Principal: principal, Host: host,
@@ -87,13 +87,13 @@ func (f *Front) createACLs(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// changeACLs proposes a change of rules, if permissions are on.
+// changeACLs proposes an ACL change if authorization is enabled.
 func changeACLs[R any](ctx context.Context, f *Front, cmd controller.Answered[R], parts, most int) (*R, error) {
 	if err := f.noPermissions(); err != nil {
 		return nil, err
 	}
 	if parts > most {
-		return nil, faultf(invalidRequest, "%d entries in one request, at most %d are taken", parts, most)
+		return nil, faultf(invalidRequest, "request has %d entries, the limit is %d", parts, most)
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
 	defer cancel()
@@ -109,7 +109,7 @@ func (f *Front) deleteACLs(r *kafka.Request) kafka.Reply {
 	for i := range asked {
 		a := &asked[i]
 		filter, _ := aclFilter(int8(a.ResourceType), int8(a.ResourcePatternType), int8(a.Operation), int8(a.PermissionType), a.ResourceName, a.Principal, a.Host)
-		cmd.Filters = append(cmd.Filters, filter) // what is wrong with it the controller says
+		cmd.Filters = append(cmd.Filters, filter) // the controller validates the filter
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resp := kmsg.NewPtrDeleteACLsResponse()
@@ -136,10 +136,10 @@ func deletedACLs(d *controller.DeletedACLs) kmsg.DeleteACLsResponseResult {
 	return out
 }
 
-// maxRefused bounds the parts of a request that are each refused in a sentence, which is longer than the part may be. A request with
-// more closes its connection.
+// maxRejectedEntries limits the entries of a request that may each get an error message, which can be longer than the
+// entry itself. A request with more entries closes its connection.
 const maxRefused = 100_000
 
 func tooManyRefused(n int) error {
-	return faultf(invalidRequest, "%d entries in one request, at most %d are taken", n, maxRefused)
+	return faultf(invalidRequest, "request has %d entries, the limit is %d", n, maxRefused)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// AddOffsetsToTxn, v0-v4: takes a group into a producer's transaction, which will commit offsets for it.
+// AddOffsetsToTxn, v0-v4: adds a group to a producer's transaction, so that the transaction can commit its offsets.
 //
-// v2 PRODUCER_FENCED; v3 flexible; v4 TRANSACTION_ABORTABLE. v1 throttle times only.
+// v2 PRODUCER_FENCED; v3 flexible; v4 TRANSACTION_ABORTABLE. v1 changes only throttling.
 
 func (f *Front) addOffsetsToTxn(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AddOffsetsToTxnRequest)
@@ -19,7 +19,7 @@ func (f *Front) addOffsetsToTxn(r *kafka.Request) kafka.Reply {
 		resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 		host, err := f.transactions(req.TransactionalID)
 		if err == nil && req.Group == "" {
-			err = faultf(invalidGroupID, "the request names no group")
+			err = faultf(invalidGroupID, "group id is empty")
 		}
 		if err == nil {
 			_, err = host.Add(ctx, req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, []txn.Member{{Group: req.Group}})

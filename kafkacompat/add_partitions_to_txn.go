@@ -11,10 +11,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// AddPartitionsToTxn, v0-v5: takes partitions into a producer's transaction, which begins with the first ones.
+// AddPartitionsToTxn, v0-v5: adds partitions to a producer's transaction. The first partitions start the transaction.
 //
-// v2 PRODUCER_FENCED; v3 flexible; v4 many transactions, and a look whether they have the partitions, which is how brokers ask (KIP-890);
-// v5 TRANSACTION_ABORTABLE. v1 throttle times only. One partition that does not exist refuses them all.
+// v2 PRODUCER_FENCED; v3 flexible; v4 batched transactions and verify-only requests, which brokers send (KIP-890); v5
+// TRANSACTION_ABORTABLE. v1 changes only throttling. If one partition does not exist, all are rejected.
 
 func (f *Front) addPartitionsToTxn(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AddPartitionsToTxnRequest)
@@ -33,7 +33,7 @@ func (f *Front) addPartitionsToTxn(r *kafka.Request) kafka.Reply {
 		}
 	}
 	if n > maxPartitionsAsked {
-		return kafka.Close(faultf(invalidRequest, "%d partitions in one request, at most %d are taken", n, maxPartitionsAsked))
+		return kafka.Close(faultf(invalidRequest, "request has %d partitions, the limit is %d", n, maxPartitionsAsked))
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
@@ -60,7 +60,7 @@ func (f *Front) addPartitions(ctx context.Context, version int16, asked *kmsg.Ad
 	host, err := f.transactions(asked.TransactionalID)
 	p := txn.Producer{ID: asked.ProducerID, Epoch: asked.ProducerEpoch}
 	switch {
-	case queues == nil: // the codes say why
+	case queues == nil: // codes already holds the errors
 	case err != nil:
 	case asked.VerifyOnly:
 		var has []bool
@@ -91,7 +91,8 @@ func (f *Front) addPartitions(ctx context.Context, version int16, asked *kmsg.Ad
 	return out
 }
 
-// queuesNamed finds the queues of partitions. If one does not exist there are none, and the codes say of each partition why.
+// queuesNamed resolves partitions to queues. If any partition is invalid, queues is nil and codes has an error for
+// each.
 func (f *Front) queuesNamed(topics []kmsg.AddPartitionsToTxnRequestTransactionTopic) (queues []message.Queue, codes []Code) {
 	img, refused := f.node.Image(), false
 	queues = []message.Queue{}
@@ -129,7 +130,7 @@ func queueCode(topic *image.Topic, err error, number int32) Code {
 	return none
 }
 
-// fencedBefore gives clients that don't know PRODUCER_FENCED yet the code that it was before.
+// fencedBefore maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions that predate it.
 func fencedBefore(version, since int16, code Code) Code {
 	if code == producerFenced && version < since {
 		return invalidProducerEpoch

@@ -22,7 +22,7 @@ func kadmClient(t *testing.T, d *door) (*kadm.Client, *kgo.Client, context.Conte
 	return kadm.NewClient(client), client, ctx
 }
 
-// TestFranzAlters: franz-go's administrator grows a topic, changes its configs and deletes records.
+// TestFranzAdminAltersTopic: franz-go's admin client adds partitions, alters configs and deletes records.
 func TestFranzAlters(t *testing.T) {
 	d := openNode(t, Options{Partitions: 4})
 	adm, client, ctx := kadmClient(t, d)
@@ -61,9 +61,9 @@ func TestFranzAlters(t *testing.T) {
 	if nowhere, _ := configs.On("nowhere", nil); !errors.Is(nowhere.Err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("nowhere: %+v", nowhere)
 	}
-	// What was set acts on the next request.
+	// The new config applies to the next request.
 	large := &kgo.Record{Topic: "orders", Value: make([]byte, 4000)}
-	for rng, i := rand.New(rand.NewPCG(1, 2)), 0; i < len(large.Value); i++ { // what no codec makes smaller
+	for rng, i := rand.New(rand.NewPCG(1, 2)), 0; i < len(large.Value); i++ { // incompressible
 		large.Value[i] = byte(rng.Uint32())
 	}
 	if err := client.ProduceSync(ctx, large).FirstErr(); !errors.Is(err, kerr.MessageTooLarge) {

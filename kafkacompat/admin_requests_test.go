@@ -67,7 +67,7 @@ func TestCreatePartitions(t *testing.T) {
 	}
 }
 
-// TestAssignmentsByHand: partitions are placed where a shard has just the replicas that are asked for.
+// TestManualAssignments: partitions are placed on a shard that has exactly the requested replicas.
 func TestAssignmentsByHand(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
@@ -152,7 +152,7 @@ func TestDeleteRecords(t *testing.T) {
 		code      int16
 	}{
 		{0, "orders", 0, 3, 3, 0}, // in the middle of a batch
-		{1, "orders", 0, 2, 3, 0}, // below: nothing happens
+		{1, "orders", 0, 2, 3, 0}, // below the start offset: no effect
 		{2, "orders", 0, 21, -1, offsetOutOfRange},
 		{2, "orders", 0, -2, -1, offsetOutOfRange},
 		{2, "orders", 1, -1, 2, 0},
@@ -175,7 +175,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 }
 
-// TestDescribeLogDirs: sizes are what is kept, and fall when records are deleted.
+// TestDescribeLogDirs: sizes count retained records, and decrease when records are deleted.
 func TestDescribeLogDirs(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 2)

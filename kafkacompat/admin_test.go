@@ -297,8 +297,8 @@ func TestFindCoordinator(t *testing.T) {
 	if got := receive(t, c, 4, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorCode != 0 || got.NodeID != 1 || int(got.Port) != d.Port() {
 		t.Errorf("transactions: %+v", got)
 	}
-	// While a node of the cluster doesn't know transactions, they are refused. librdkafka asks in version 2, and takes nothing but missing
-	// permissions for final.
+	// Until all nodes support transactions, transactional ids are rejected. librdkafka sends version 2 and treats only
+	// authorization errors as fatal.
 	d.node.image.Store(newOldTestNode(t, d.Port(), 3).Image())
 	const why = `transactions are served when all nodes of the cluster know them, and this one has older nodes: transactional id "tx"`
 	for version := int16(1); version <= 6; version++ {
@@ -326,7 +326,7 @@ func TestInitProducerID(t *testing.T) {
 	for i := range 2500 { // more than two blocks
 		version := int16(i % 6)
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.ProducerID, req.ProducerEpoch = 5, 3 // what a client had before makes no difference
+		req.ProducerID, req.ProducerEpoch = 5, 3 // the previous id and epoch are ignored
 		send(t, c, req, version)
 		got := receive(t, c, version, kmsg.NewPtrInitProducerIDResponse())
 		if got.ErrorCode != 0 || got.ProducerEpoch != 0 || got.ProducerID < 0 || seen[got.ProducerID] {

@@ -13,10 +13,10 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// AlterConfigs, v0-v2: replaces all that is set on topics, groups and running nodes; what the request does not name goes back to its
-// default.
+// AlterConfigs, v0-v2: replaces all configs of topics, groups and running nodes. Configs that the request omits revert
+// to their defaults.
 //
-// v2 flexible. v1 throttle time only. Clients from 2.3 on use IncrementalAlterConfigs (KIP-339).
+// v2 flexible. v1 changes only throttling. Clients since 2.3 use IncrementalAlterConfigs (KIP-339).
 
 func (f *Front) alterConfigs(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterConfigsRequest)
@@ -42,7 +42,7 @@ func (f *Front) alterConfigs(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// alteration is one resource of a request that changes configs, and what became of it.
+// alteration is one resource of a config change request, with its result.
 type alteration struct {
 	kind   kmsg.ConfigResourceType
 	name   string
@@ -50,7 +50,7 @@ type alteration struct {
 	err    error
 }
 
-// alter changes resources, each for itself, and notes in each what became of it. Topics go in one command, and groups.
+// alter changes each resource independently and records its result. All topics share one command, as do all groups.
 func (f *Front) alter(ctx context.Context, resources []alteration, dry bool) {
 	ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
 	defer cancel()
@@ -87,7 +87,7 @@ func noteOutcomes(at []*alteration, result *controller.AlterConfigsResult, err e
 	}
 }
 
-// checkAlterations refuses what needs no decision of the controller, and finds the topics.
+// checkAlterations rejects changes that can be validated without the controller, and resolves topic names.
 func (f *Front) checkAlterations(resources []alteration) {
 	type key struct {
 		kind kmsg.ConfigResourceType
@@ -103,11 +103,11 @@ func (f *Front) checkAlterations(resources []alteration) {
 		a.change.Name = a.name
 		switch {
 		case len(resources) > controller.MaxTopicsPerCommand:
-			a.err = faultf(invalidRequest, "%d resources in one request, at most %d are taken", len(resources), controller.MaxTopicsPerCommand)
+			a.err = faultf(invalidRequest, "request has %d resources, the limit is %d", len(resources), controller.MaxTopicsPerCommand)
 		case times[key{a.kind, a.name}] > 1:
-			a.err = faultf(invalidRequest, "resource %.100q stands twice in one request", a.name)
+			a.err = faultf(invalidRequest, "duplicate resource %.100q in request", a.name)
 		case a.kind == kmsg.ConfigResourceTypeTopic && a.name == "":
-			a.err = faultf(invalidRequest, "a topic's configs are changed by its name; what holds for all topics is the nodes' settings")
+			a.err = faultf(invalidRequest, "topic name is empty; defaults for all topics are set in the broker configs")
 		case a.kind == kmsg.ConfigResourceTypeTopic:
 			topic, err := f.topicNamed(img, a.name)
 			if a.err = err; err == nil {
@@ -124,7 +124,8 @@ func (f *Front) checkAlterations(resources []alteration) {
 	}
 }
 
-// checkGroupBounds refuses numbers of a group that lie outside of what the node's settings allow. Values that are none are the controller's affair.
+// checkGroupBounds rejects numeric group configs outside the bounds in the node's settings. The controller rejects
+// non-numeric values.
 func (f *Front) checkGroupBounds(ops []controller.ConfigOp) error {
 	o := f.options()
 	for _, op := range ops {
@@ -146,7 +147,7 @@ func (f *Front) checkGroupBounds(ops []controller.ConfigOp) error {
 	return nil
 }
 
-// changeable refuses to change the topic that is the node's own, but for what tools set while they move replicas.
+// checkTopicAlterable rejects changes to the internal topic, except the throttle configs that reassignment tools set.
 func changeable(topic string, ops []controller.ConfigOp) error {
 	if slices.ContainsFunc(ops, func(op controller.ConfigOp) bool {
 		return !strings.HasSuffix(op.Name, ".replication.throttled.replicas")
@@ -156,7 +157,7 @@ func changeable(topic string, ops []controller.ConfigOp) error {
 	return nil
 }
 
-// nodeOf reads whose settings a resource is: this node's, or with an empty name all nodes'.
+// nodeOf resolves a broker resource name to this node, or to all nodes if the name is empty.
 func (f *Front) nodeOf(name string) (image.NodeID, error) {
 	if name == "" {
 		return image.NoNode, nil
@@ -164,8 +165,9 @@ func (f *Front) nodeOf(name string) (image.NodeID, error) {
 	return f.node.ID(), f.checkBroker(name)
 }
 
-// alterNode changes settings of running nodes. What follows from what a node does, or is read when it starts, can't be set. But tools that
-// have throttled replication delete such in any case, and others write back all that DescribeConfigs told them: that changes nothing.
+// alterNode changes dynamic broker configs. Constant and startup-only configs cannot be set. Two cases are accepted as
+// no-ops: replication throttling tools delete such configs unconditionally, and other tools write back every value that
+// DescribeConfigs returned.
 func (f *Front) alterNode(ctx context.Context, a *alteration, dry bool) error {
 	on, err := f.nodeOf(a.name)
 	if err != nil {
@@ -181,19 +183,19 @@ func (f *Front) alterNode(ctx context.Context, a *alteration, dry bool) error {
 		case !constant:
 			change.Ops = append(change.Ops, op)
 		case op.Op != controller.OpDelete:
-			return faultf(invalidRequest, "%s is %s and can't be changed: %s", op.Name, c.Values[0].Value, c.Doc)
+			return faultf(invalidRequest, "%s is %s and cannot be changed: %s", op.Name, c.Values[0].Value, c.Doc)
 		}
 	}
 	if len(change.Ops) == 0 && !change.Replace {
 		return nil
 	}
 	if f.options().Settings == nil {
-		return faultf(invalidRequest, "this node has no settings that could be changed")
+		return faultf(invalidRequest, "this node has no dynamic configs")
 	}
 	return f.options().Settings.AlterSettings(ctx, on, change, dry)
 }
 
-// checkGroupFilter refuses a filter that can't be read, with the place of the mistake.
+// checkGroupFilter rejects a filter that does not parse. The error includes the position of the syntax error.
 func (f *Front) checkGroupFilter(ops []controller.ConfigOp) error {
 	parse := f.options().ParseFilter
 	for _, op := range ops {

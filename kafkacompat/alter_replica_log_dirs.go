@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// AlterReplicaLogDirs, v0-v2: moves partitions between a node's directories (KIP-113), of which there is one. A partition that lies there
-// may be told to; any other directory is LOG_DIR_NOT_FOUND.
+// AlterReplicaLogDirs, v0-v2: moves partitions between a node's log directories (KIP-113). A node has only one. Moving
+// a local partition to that directory succeeds; any other directory yields LOG_DIR_NOT_FOUND.
 
 func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterReplicaLogDirsRequest)
@@ -42,7 +42,7 @@ func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-// liesHere says why this node has no replica of a partition; nil if it has one.
+// checkLocalReplica returns an error unless this node has a replica of the partition.
 func (f *Front) liesHere(img *image.Image, name string, number int32) error {
 	topic, err := f.topicNamed(img, name)
 	if err != nil {

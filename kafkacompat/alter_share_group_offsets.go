@@ -14,7 +14,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// AlterShareGroupOffsets, v0 (KIP-932): where a share group without members goes on, whatever it has settled.
+// AlterShareGroupOffsets, v0 (KIP-932): sets the start offsets of an empty share group, regardless of earlier
+// acknowledgements.
 
 func (f *Front) alterShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterShareGroupOffsetsRequest)
@@ -23,7 +24,7 @@ func (f *Front) alterShareGroupOffsets(r *kafka.Request) kafka.Reply {
 
 func (f *Front) alterShared(ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest) (kafka.Response, error) {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
-	host, _, err := f.emptyShareGroup(ctx, req.GroupID) // its offsets create one that is not known
+	host, _, err := f.emptyShareGroup(ctx, req.GroupID) // the commit creates an unknown group
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), sentence(err)
 		return resp, ctx.Err()
@@ -43,9 +44,9 @@ func (f *Front) alterShared(ctx context.Context, req *kmsg.AlterShareGroupOffset
 			switch {
 			case err != nil:
 			case p.Partition < 0 || int(p.Partition) >= len(topic.Queues):
-				wrong = faultf(unknownTopicOrPartition, "topic %q has %d partitions, there is no number %d", t.Topic, len(topic.Queues), p.Partition)
+				wrong = faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", t.Topic, len(topic.Queues), p.Partition)
 			case p.StartOffset < 0:
-				wrong = faultf(invalidRequest, "offset %d is below zero", p.StartOffset)
+				wrong = faultf(invalidRequest, "offset %d is negative", p.StartOffset)
 			default:
 				offsets = append(offsets, group.Progress{
 					Queue: message.Queue{Topic: topic.ID, Number: p.Partition}, Offset: message.Offset(p.StartOffset), LeaderEpoch: -1, Expires: group.ByGroup,
@@ -67,14 +68,14 @@ func (f *Front) alterShared(ctx context.Context, req *kmsg.AlterShareGroupOffset
 	return resp, nil
 }
 
-// A request about a share group's offsets waits for a coordinator that has just begun, because franz-go does not repeat these requests.
+// Share group offset requests wait for a loading coordinator, because franz-go does not retry them.
 const (
 	loadingWait  = 5 * time.Second
 	loadingCheck = 20 * time.Millisecond
 )
 
-// emptyShareGroup finds the coordinator of a group whose offsets an operator may change. Any group without members may become a share group.
-// Found is nil if there is no such group yet.
+// emptyShareGroup returns the coordinator of a group whose offsets an operator may change. Any empty group may become a
+// share group. found is nil if the group does not exist yet.
 func (f *Front) emptyShareGroup(ctx context.Context, name string) (host *group.Host, found *group.Described, err error) {
 	if name == "" {
 		return nil, nil, group.ErrInvalidGroup

@@ -10,15 +10,15 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// ApiVersions, v0-v5: what this listener serves, computed from the table.
+// ApiVersions, v0-v5: the APIs that this listener supports, derived from the API table.
 //
 // v1 throttle time; v3 flexible, client software name and version (KIP-511), features (KIP-584); v4 may carry supported
-// features whose minimum is 0; v5 a client may say which cluster and node it means to ask (KIP-1242). The response header has
-// version 0 always, and a request of an unknown version gets a v0 answer that names our range: package protocol/kafka does
-// both. Only features are finalized that are fully meant: a client that finds transaction.version 2, for one, stops sending
-// what it would need.
+// features whose minimum is 0; v5 the client may name the cluster and node that it expects (KIP-1242). The response
+// header is always version 0, and a request of an unknown version gets a v0 response with the supported range; package
+// protocol/kafka handles both. Only fully implemented features are finalized: a client that sees transaction.version 2,
+// for example, stops sending the requests that older versions need.
 
-// softwareName is what KIP-511 allows in client software names and versions.
+// softwareName matches the client software names and versions that KIP-511 allows.
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
@@ -26,7 +26,7 @@ func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if req.Version >= 3 {
 		if !softwareName.MatchString(req.ClientSoftwareName) || !softwareName.MatchString(req.ClientSoftwareVersion) {
-			f.complaints.about(r.Conn, "a client gave its software a name or a version that KIP-511 does not allow", "version", r.Version,
+			f.complaints.about(r.Conn, "invalid client software name or version (KIP-511)", "version", r.Version,
 				"software", fmt.Sprintf("%.64q", req.ClientSoftwareName), "software_version", fmt.Sprintf("%.64q", req.ClientSoftwareVersion))
 			resp.ErrorCode = invalidRequest
 			return kafka.Now(resp)
@@ -56,13 +56,14 @@ func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-// checkMeant finds that a client means another cluster or node than it has reached; it will then bootstrap anew.
+// checkExpectedNode detects a client that reached a different cluster or node than it expected. The client then
+// bootstraps again.
 func (f *Front) checkMeant(img *image.Image, req *kmsg.ApiVersionsRequest) error {
 	switch {
 	case req.Version < 5 || req.ClusterID == nil && req.NodeID == -1:
 		return nil
 	case req.ClusterID == nil || req.NodeID == -1:
-		return faultf(invalidRequest, "a client names both the cluster and the node that it means, or neither")
+		return faultf(invalidRequest, "cluster id and node id must both be set or both be unset")
 	case *req.ClusterID != img.ClusterID() || req.NodeID != int32(f.node.ID()):
 		return faultf(rebootstrapRequired, "this is node %d of cluster %q", f.node.ID(), img.ClusterID())
 	default:

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// changing are the requests by which administrators change something. The log tells who made them, once they were allowed.
+// auditedAPIs are the administrative requests that change state. Authorized ones are logged with their principal.
 var changing = map[kmsg.Key]bool{
 	kmsg.CreateTopics: true, kmsg.DeleteTopics: true, kmsg.CreatePartitions: true, kmsg.DeleteRecords: true, kmsg.AlterPartitionAssignments: true,
 	kmsg.AlterConfigs: true, kmsg.IncrementalAlterConfigs: true, kmsg.DeleteGroups: true, kmsg.OffsetDelete: true,
@@ -17,20 +17,20 @@ var changing = map[kmsg.Key]bool{
 	kmsg.ElectLeaders: true, kmsg.AlterShareGroupOffsets: true, kmsg.DeleteShareGroupOffsets: true,
 }
 
-// note logs a change, unless the guard has refused all of it.
+// audit logs an administrative change, unless the guard denied the whole request.
 func (a *rights) note(request kmsg.Request) {
 	if a.granted.Allowed && changing[kmsg.Key(request.Key())] {
 		a.to.Changes(a.who, kmsg.NameForKey(request.Key()), strings.Join(subjects(reflect.ValueOf(request).Elem()), ","), a.granted)
 	}
 }
 
-// maxNamed is how many names a line has.
+// maxAuditNames limits the resource names in one audit log line.
 const maxNamed = 5
 
-// namedBy are the fields that say what a request is about.
+// resourceFields are the request fields that hold resource names.
 var namedBy = []string{"Topic", "TopicNames", "ResourceName", "Group", "GroupID", "Groups", "Name", "Principal"}
 
-// subjects are the first names in a request.
+// resourceNames returns the first resource names in a request.
 func subjects(v reflect.Value) (names []string) {
 	for i := 0; i < v.NumField() && len(names) < maxNamed; i++ {
 		field := v.Field(i)

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestNamesOfChanges: the log says what a request was about, and no secret.
+// TestAuditResourceNames: the audit log names a request's resources and contains no secrets.
 func TestNamesOfChanges(t *testing.T) {
 	topic := "orders"
 	for _, test := range []struct {

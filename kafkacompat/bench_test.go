@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// BenchmarkProduce sends requests of one batch over one connection, eight in flight, to a shard in memory. What it shows is
-// the front's share: time and allocations of a request.
+// BenchmarkProduce sends single-batch requests over one connection, eight in flight, to an in-memory shard. It measures
+// the front's time and allocations per request.
 func BenchmarkProduce(b *testing.B) {
 	for name, size := range map[string]int{"1KiB": 1 << 10, "1MiB": 1<<20 - 200} {
 		b.Run(name, func(b *testing.B) {
@@ -44,7 +44,7 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// BenchmarkFetch reads 1 MiB of batches of 4 KiB, again and again, and looks at a hundred empty partitions.
+// BenchmarkFetch repeatedly fetches 1 MiB of 4 KiB batches, and polls a hundred empty partitions.
 func BenchmarkFetch(b *testing.B) {
 	d := openNode(b, Options{})
 	orders := d.node.create("orders", 100)
@@ -75,8 +75,8 @@ func benchFetch(b *testing.B, c net.Conn, req *kmsg.FetchRequest) {
 	}
 }
 
-// BenchmarkFetchSession has a session of a thousand partitions, of which one gets a record before each fetch: what a consumer
-// at the tail of its topics costs.
+// BenchmarkFetchSession measures a consumer at the tail of its topics: a session of a thousand partitions, one of which
+// gets a record before each fetch.
 func BenchmarkFetchSession(b *testing.B) {
 	for name, wait := range map[string]time.Duration{"found": 0, "waited for": time.Minute} {
 		b.Run(name, func(b *testing.B) { benchSession(b, wait) })

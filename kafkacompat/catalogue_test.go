@@ -105,7 +105,7 @@ func testsIn(t *testing.T, dir string) map[string]bool {
 
 func lessonTable() string {
 	var b strings.Builder
-	fmt.Fprint(&b, "| | Learned from | Rule | Held by |\n|---|---|---|---|\n")
+	fmt.Fprint(&b, "| | Source | Rule | Tests |\n|---|---|---|---|\n")
 	for _, l := range lessons {
 		rule := l.rule
 		if l.unserved != "" {

@@ -23,7 +23,7 @@ func aBatch(o message.BuildOptions, values ...string) message.Batch {
 	return message.Build(records, o)
 }
 
-// at gives every record of a batch this time.
+// at builds a batch whose records all have the given timestamp.
 func at(ms int64, values ...string) message.Batch {
 	records := make([]message.Record, len(values))
 	for i, v := range values {
@@ -32,7 +32,7 @@ func at(ms int64, values ...string) message.Batch {
 	return message.Build(records, message.BuildOptions{})
 }
 
-// TestCheckBatch holds the order of the checks and the codes (kafka.md 3.3).
+// TestCheckBatch checks the validation order and the error codes (kafka.md 3.3).
 func TestCheckBatch(t *testing.T) {
 	f := bareFront(Options{Now: func() time.Time { return testTime }})
 	change := func(b message.Batch, at int, v byte) message.Batch {
@@ -97,7 +97,7 @@ func TestCheckBatch(t *testing.T) {
 	}
 }
 
-// A time out of bounds is reported with the records that have it (KIP-467).
+// Out-of-range timestamps are reported per record (KIP-467).
 func TestCheckBatchNamesRecords(t *testing.T) {
 	f := bareFront(Options{Now: func() time.Time { return testTime }})
 	records := make([]message.Record, 4)
@@ -111,14 +111,14 @@ func TestCheckBatchNamesRecords(t *testing.T) {
 	}
 }
 
-// Records that are not what the header says are refused, compressed or not.
+// Records that contradict the batch header are rejected, whether compressed or not.
 func TestCheckBatchLooksInside(t *testing.T) {
 	f := bareFront(Options{Now: func() time.Time { return testTime }})
 	lie := aBatch(message.BuildOptions{}, "a", "b", "c")
-	lie[len(lie)-1] ^= 0x7f // the last record's count of headers
+	lie[len(lie)-1] ^= 0x7f // the last record's header count
 	seal(lie)
 	packed := aBatch(message.BuildOptions{Codec: message.CodecGzip}, "a", "b", "c")
-	packed[len(packed)-12] ^= 0x55 // inside of the deflated bytes
+	packed[len(packed)-12] ^= 0x55 // inside the compressed bytes
 	seal(packed)
 	counted := aBatch(message.BuildOptions{Codec: message.CodecZstd}, "a", "b", "c")
 	binary.BigEndian.PutUint32(counted[23:], 3)
@@ -144,7 +144,7 @@ func TestCheckBatchLooksInside(t *testing.T) {
 	}
 }
 
-// A wrong greatest time is corrected (LogValidator does the same).
+// A wrong max timestamp is corrected, as in Kafka's LogValidator.
 func TestCheckBatchCorrectsTheTime(t *testing.T) {
 	f := bareFront(Options{Now: func() time.Time { return testTime }})
 	sent := aBatch(message.BuildOptions{}, "a", "b")

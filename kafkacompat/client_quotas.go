@@ -12,17 +12,18 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DescribeClientQuotas and AlterClientQuotas, v0-v1: what clients may take of each node (throttle.go). A quota is about a user, a client id, both, or an
-// address; one without a name is for all that have none of their own.
+// DescribeClientQuotas and AlterClientQuotas, v0-v1: per-node client quotas (throttle.go). A quota applies to a user, a
+// client id, both, or an IP address. An entity without a name is the default for clients that have no quota of their
+// own.
 
-// Kinds of entities (ClientQuotaEntity).
+// Entity types (ClientQuotaEntity).
 const (
 	quotaUser     = "user"
 	quotaClientID = "client-id"
 	quotaAddress  = "ip"
 )
 
-// part is the place of a kind in an entity, nil if there is no such kind.
+// entityField returns the field of e for an entity type, or nil if the type is unknown.
 func part(e *image.QuotaEntity, kind string) *image.QuotaName {
 	switch kind {
 	case quotaUser:
@@ -76,7 +77,7 @@ func (f *Front) describeClientQuotas(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-// How a component of a filter is meant.
+// Match types of a filter component.
 const (
 	exactly    = 0
 	theDefault = 1
@@ -89,16 +90,16 @@ func checkQuotaFilter(req *kmsg.DescribeClientQuotasRequest) error {
 		c := &req.Components[i]
 		switch {
 		case part(new(image.QuotaEntity), c.EntityType) == nil:
-			return faultf(unsupportedVersion, "quotas are about a user, a client-id or an ip, not about a %.64q", c.EntityType)
+			return faultf(unsupportedVersion, "entity type must be user, client-id or ip, not %.64q", c.EntityType)
 		case seen[c.EntityType]:
-			return faultf(invalidRequest, "%s stands twice in the filter", c.EntityType)
+			return faultf(invalidRequest, "duplicate entity type %s in filter", c.EntityType)
 		case int(c.MatchType) > whichever || c.MatchType == exactly && c.Match == nil || c.MatchType != exactly && c.Match != nil:
-			return faultf(invalidRequest, "the filter of %s does not say which are meant", c.EntityType)
+			return faultf(invalidRequest, "invalid match type or value for entity type %s", c.EntityType)
 		}
 		seen[c.EntityType] = true
 	}
 	if seen[quotaAddress] && len(seen) > 1 {
-		return faultf(invalidRequest, "a quota is about an address, or about a user and a client id")
+		return faultf(invalidRequest, "entity type ip cannot be combined with user or client-id")
 	}
 	return nil
 }
@@ -139,7 +140,7 @@ func (f *Front) alterClientQuotas(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// alterQuotas changes what can be changed, and says of each entry what is wrong with it.
+// alterQuotas applies the valid entries and returns one error, or nil, per entry.
 func (f *Front) alterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) []error {
 	errs, cmd, places := make([]error, len(req.Entries)), &controller.AlterQuotas{}, []int{}
 	for i := range req.Entries {
@@ -155,7 +156,7 @@ func (f *Front) alterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequ
 		return errs
 	}
 	var result *controller.AlterConfigsResult
-	err := error(faultf(invalidRequest, "%d changes of quotas in one request, at most %d are taken", len(places), controller.MaxQuotasPerCommand))
+	err := error(faultf(invalidRequest, "request has %d quota changes, the limit is %d", len(places), controller.MaxQuotasPerCommand))
 	if len(places) <= controller.MaxQuotasPerCommand {
 		ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
 		defer cancel()
@@ -173,15 +174,15 @@ func quotaChange(e *kmsg.AlterClientQuotasRequestEntry) (c controller.QuotaChang
 	for _, entity := range e.Entity {
 		switch n := part(&c.Entity, entity.Type); {
 		case n == nil:
-			return c, faultf(invalidRequest, "quotas are about a user, a client-id or an ip, not about a %.64q", entity.Type)
+			return c, faultf(invalidRequest, "entity type must be user, client-id or ip, not %.64q", entity.Type)
 		case *n != "":
-			return c, faultf(invalidRequest, "%s stands twice in the entity", entity.Type)
+			return c, faultf(invalidRequest, "duplicate entity type %s in entity", entity.Type)
 		default:
 			*n = quotaName(entity.Name)
 		}
 	}
 	if len(e.Ops) > image.MaxLimits {
-		return c, faultf(invalidRequest, "%d changes of one quota", len(e.Ops))
+		return c, faultf(invalidRequest, "too many operations for one quota entity: %d", len(e.Ops))
 	}
 	for _, op := range e.Ops {
 		c.Limits = append(c.Limits, controller.LimitChange{Name: op.Key, Remove: op.Remove, Value: op.Value})

@@ -33,7 +33,7 @@ func values(records []*kgo.Record) []string {
 	return got
 }
 
-// consume reads n records of a topic from the start, all partitions.
+// consume reads n records from the start of all partitions of a topic.
 func consume(t *testing.T, d *door, topic string, n int) []*kgo.Record {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -50,7 +50,7 @@ func consume(t *testing.T, d *door, topic string, n int) []*kgo.Record {
 	return got
 }
 
-// TestFranz: an unmodified franz-go client, idempotent as it is by default, in every codec and with every acks.
+// TestFranz: an unmodified franz-go client, idempotent by default, works with every codec and acks setting.
 func TestFranz(t *testing.T) {
 	d := openNode(t, Options{Partitions: 4})
 	for name, opts := range map[string][]kgo.Opt{
@@ -127,13 +127,13 @@ func TestFranzAdmin(t *testing.T) {
 	if err != nil || deleted["orders"].Err != nil || !errors.Is(deleted["nowhere"].Err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("%+v, %v", deleted, err)
 	}
-	if left := metadata(t, d, 9, false); fmt.Sprint(names(left)) != "[audit]" { // kadm answers from its cache
+	if left := metadata(t, d, 9, false); fmt.Sprint(names(left)) != "[audit]" { // kadm would return cached metadata
 		t.Errorf("left: %v", names(left))
 	}
 }
 
-// TestTransactionsAreRefused: as long as a node of the cluster does not know transactions, a transactional producer fails at once and with the
-// reason, not after a time-out.
+// TestTransactionsRejectedWithOlderNodes: until all nodes support transactions, a transactional producer fails
+// immediately with the reason, instead of timing out.
 func TestTransactionsAreRefused(t *testing.T) {
 	d := openNode(t, Options{})
 	d.node.image.Store(newOldTestNode(t, d.Port(), 3).Image())
@@ -144,7 +144,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 	}
 }
 
-// TestTooLargeIsSaidToClients: the sentence reaches the user of a client that shows it.
+// TestTooLargeErrorReachesClient: a client that supports error messages passes the message on to its user.
 func TestTooLargeIsSaidToClients(t *testing.T) {
 	d := openNode(t, Options{})
 	d.node.create("orders", 1, "max.message.bytes", "1000")

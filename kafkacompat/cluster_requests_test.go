@@ -18,11 +18,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestDescribeTopicPartitions walks all pages, for every size of a page.
+// TestDescribeTopicPartitions walks all pages, for every page size.
 func TestDescribeTopicPartitions(t *testing.T) {
 	d := openDoor(t, Options{})
 	d.node.create("b", 4)
-	d.node.create("%RETRY%a", 2) // retry.a
+	d.node.create("%RETRY%a", 2) // Kafka name: retry.a
 	d.node.create("a", 1)
 	c := d.dial(t)
 	describe := func(limit int32, cursor *kmsg.DescribeTopicPartitionsRequestCursor, topics ...string) *kmsg.DescribeTopicPartitionsResponse {
@@ -206,8 +206,8 @@ func TestPartitionReassignments(t *testing.T) {
 	}
 }
 
-// TestMovesAreListedAndCalledBack: what is on its way is told with where it comes from and where it goes, until it has arrived or was
-// called back.
+// TestReassignmentsAreListedAndCanceled: a reassignment is listed with its adding and removing replicas until it
+// completes or is canceled.
 func TestMovesAreListedAndCalledBack(t *testing.T) {
 	d := openDoor(t, Options{})
 	d.node.create("orders", 1)
@@ -320,7 +320,7 @@ func TestFeatures(t *testing.T) {
 				continue
 			}
 			got := update(version, tc.kind, tc.kind > 1, tc.level, tc.names...)
-			results := len(tc.names) // before v2 each change that is made has one; a refusal has none
+			results := len(tc.names) // before v2, each accepted update has a result; a rejection has none
 			if version == 2 || tc.code != 0 {
 				results = 0
 			}
@@ -382,7 +382,7 @@ func TestListConfigResources(t *testing.T) {
 	}
 }
 
-// TestTooManyPartitions: a request that names more partitions than are taken closes its connection.
+// TestTooManyPartitions: a request that exceeds the partition limit closes its connection.
 func TestTooManyPartitions(t *testing.T) {
 	d := openDoor(t, Options{})
 	d.node.create("orders", 1)
@@ -395,7 +395,7 @@ func TestTooManyPartitions(t *testing.T) {
 	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "at most 100000 are taken") })
 }
 
-// TestFranzLooks: franz-go's administrator asks about leaders, replicas, features and producers.
+// TestFranzAdminDescribesCluster: franz-go's admin client queries leaders, replicas, features and producers.
 func TestFranzLooks(t *testing.T) {
 	d := openNode(t, Options{})
 	adm, client, ctx := kadmClient(t, d)

@@ -12,15 +12,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// compacted are options with which topics are compacted unless they say otherwise.
+// compacted returns options with which topics are compacted by default.
 func compacted() Options {
 	o := Options{Topics: image.DefaultSettings()}
 	o.Topics.Compact, o.Topics.KeepAll = true, true
 	return o
 }
 
-// TestCompactedTopicsNeedKeys: a batch with a record that has no key is refused whole, with the numbers of such records for clients that know
-// them (KIP-467). An empty key is one, and a null value deletes.
+// TestCompactedTopicsNeedKeys: a batch with a null key is rejected whole, with the indexes of the offending records for
+// clients that support them (KIP-467). Empty keys and tombstones are valid.
 func TestCompactedTopicsNeedKeys(t *testing.T) {
 	d := openNode(t, compacted())
 	table, plain := d.node.create("table", 1), d.node.create("plain", 1, image.CleanupPolicy, image.DeletePolicy)
@@ -53,7 +53,7 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 	mustProduce(t, c, plain, 0, message.Build(bad, message.BuildOptions{}))
 }
 
-// withoutKey is a message of format 0 or 1 that has none.
+// withoutKey returns a message of format 0 or 1 with a null key.
 func withoutKey(magic int8, timestamp int64) []byte {
 	b := (&kmsg.MessageV0{Magic: 0, Value: []byte("v")}).AppendTo(nil)
 	if magic == 1 {
@@ -64,7 +64,7 @@ func withoutKey(magic int8, timestamp int64) []byte {
 	return b
 }
 
-// TestRecordsOfCompactedTopicsStay: clients may delete records where retention does, too.
+// TestDeleteRecordsRequiresDeletePolicy: clients may delete records only if the cleanup policy includes delete.
 func TestRecordsOfCompactedTopicsStay(t *testing.T) {
 	d := openNode(t, compacted())
 	c := d.dial(t)

@@ -13,7 +13,7 @@ import (
 
 const compatibilityPage = "../docs/compatibility.md"
 
-// TestCompatibilityDocument holds docs/compatibility.md to the table in code.
+// TestCompatibilityDocument checks docs/compatibility.md against the API table.
 func TestCompatibilityDocument(t *testing.T) {
 	f, err := New(newTestNode(t, 9092), Options{})
 	if err != nil {
@@ -29,7 +29,7 @@ func TestCompatibilityDocument(t *testing.T) {
 	generated.Part(t, compatibilityPage, "kafka apis", table.String())
 }
 
-// TestTopicConfigsDocument does the same for the table of topic configs.
+// TestTopicConfigsDocument checks the documented table of topic configs against the code.
 func TestTopicConfigsDocument(t *testing.T) {
 	var table strings.Builder
 	fmt.Fprint(&table, "| Config | Default | What it does |\n|---|---|---|\n")
@@ -43,7 +43,7 @@ func TestTopicConfigsDocument(t *testing.T) {
 	generated.Part(t, compatibilityPage, "topic configs", table.String())
 }
 
-// TestPermissionsDocument does the same for what clients need.
+// TestPermissionsDocument checks the documented authorization requirements against the guards.
 func TestPermissionsDocument(t *testing.T) {
 	requests := map[string][]string{}
 	for key, g := range guards {

@@ -8,8 +8,8 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// complaints is the log of what clients did wrong, at most a line a second: a producer that is refused tries again at once. A
-// line names the client's address and software, because its user often sees no more than that something timed out.
+// clientErrorLog logs client errors, at most one line per second, because a rejected producer retries immediately. Each
+// line names the client's address and software, because the user often sees only a timeout.
 type complaints struct {
 	log   *slog.Logger
 	now   func() time.Time
@@ -21,5 +21,5 @@ func (c *complaints) about(conn *kafka.Conn, what string, args ...any) {
 	if !ok {
 		return
 	}
-	c.log.Warn(what, append(args, "client", conn.RemoteAddr(), "who", conn.String(), "more_since_last_line", skipped)...)
+	c.log.Warn(what, append(args, "client", conn.RemoteAddr(), "connection", conn.String(), "more_since_last_line", skipped)...)
 }

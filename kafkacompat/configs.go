@@ -10,17 +10,17 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// config is one line of DescribeConfigs: what a setting is now, and where that comes from.
+// config is one DescribeConfigs entry: a setting's current value and its sources.
 type config struct {
 	name     string
 	kind     controller.ConfigType
 	doc      string
-	fixed    bool // can't be changed through this API
-	secret   bool // its value is not told
+	fixed    bool // read-only through this API
+	secret   bool // sensitive: the value is never returned
 	synonyms []synonym
 }
 
-// synonym is one place that gives a value. The first of a config's is the one that holds.
+// synonym is one source of a config value. A config's first synonym is the effective one.
 type synonym struct {
 	name   string
 	value  string
@@ -30,7 +30,7 @@ type synonym struct {
 func (c *config) value() string             { return c.synonyms[0].value }
 func (c *config) source() kmsg.ConfigSource { return c.synonyms[0].source }
 
-// shown is the value as an answer gives it: null if it is secret.
+// shown returns the value for a response: nil if the config is sensitive.
 func (c *config) shown(value string) *string {
 	if c.secret {
 		return nil
@@ -38,17 +38,17 @@ func (c *config) shown(value string) *string {
 	return &value
 }
 
-// topicConfigs are all configs of a topic with these of its own, by name.
+// topicConfigs returns all configs of a topic with the given overrides, ordered by name.
 func (f *Front) topicConfigs(own map[string]string) []config {
 	return f.fromDefinitions(controller.TopicConfigs(), own, kmsg.ConfigSourceDynamicTopicConfig)
 }
 
-// groupConfigs are all configs of a group with these of its own, by name.
+// groupConfigs returns all configs of a group with the given overrides, ordered by name.
 func (f *Front) groupConfigs(own map[string]string) []config {
 	return f.fromDefinitions(controller.GroupConfigs(), own, kmsg.ConfigSourceGroupConfig)
 }
 
-// fromDefinitions shows every config, and those that are set for single brokers of RocketMQ's.
+// fromDefinitions returns every defined config, plus the overrides for individual RocketMQ brokers.
 func (f *Front) fromDefinitions(defs []controller.ConfigDef, own map[string]string, source kmsg.ConfigSource) []config {
 	settings, out := f.settings(), make([]config, 0, len(defs))
 	for _, def := range defs {
@@ -65,7 +65,7 @@ func (f *Front) fromDefinitions(defs []controller.ConfigDef, own map[string]stri
 	return out
 }
 
-// fromDefinition finds what holds: what is set on the resource itself, else what the node's settings say.
+// fromDefinition resolves a config: the resource's override takes precedence over the node's setting.
 func (f *Front) fromDefinition(settings map[string]NodeConfig, def controller.ConfigDef, own map[string]string, source kmsg.ConfigSource) config {
 	c := config{name: def.Name, kind: def.Type, doc: def.Doc}
 	if value, set := own[def.Name]; set {
@@ -79,12 +79,13 @@ func (f *Front) fromDefinition(settings map[string]NodeConfig, def controller.Co
 	return c
 }
 
-// Settings are the node's own settings. All methods are safe for concurrent use.
+// Settings gives access to the node's settings. All methods are safe for concurrent use.
 type Settings interface {
-	// NodeConfigs are all of them as they are now, by name. Nobody may change the map.
+	// NodeConfigs returns the current settings by name. The caller must not modify the map.
 	NodeConfigs() map[string]NodeConfig
-	// AlterSettings changes what is set on running nodes, over what they were started with: on this one, or, for
-	// image.NoNode, on all. The change holds here when it returns. dry only says whether it would be refused.
+	// AlterSettings changes the dynamic configs, which override the startup settings, of this node or, for
+	// image.NoNode, of all nodes. The change is in effect on this node when it returns. With dry set, it only
+	// validates.
 	AlterSettings(ctx context.Context, on image.NodeID, change controller.ConfigChange, dry bool) error
 }
 
@@ -92,35 +93,35 @@ type Settings interface {
 type NodeConfig struct {
 	Name   string
 	Type   controller.ConfigType
-	Values []NodeValue // who gives a value, the one that holds first; the last is the default
+	Values []NodeValue // in order of precedence: the first is effective, the last is the default
 	Doc    string
-	Live   bool // it can be changed while the node runs
+	Live   bool // can be changed while the node runs
 }
 
-// NodeValue is a value that a setting has from somewhere.
+// NodeValue is a setting's value from one source.
 type NodeValue struct {
 	Value  string
 	Origin Origin
 }
 
-// Origin says who gave a setting a value.
+// Origin is the source of a setting's value.
 type Origin uint8
 
-// The origins, from the one that holds where nobody says otherwise to the one that beats all others.
+// Origins, in increasing order of precedence.
 const (
 	ByDefault  Origin = iota
-	AtStart           // by a file, the environment or a flag
-	OnAllNodes        // while nodes run, for all of them
-	OnThisNode        // while the node runs
+	AtStart           // file, environment or flag
+	OnAllNodes        // dynamic, cluster-wide
+	OnThisNode        // dynamic, this node only
 )
 
-// sources are Kafka's words for origins.
+// sources maps origins to Kafka's config sources.
 var sources = [...]kmsg.ConfigSource{
 	ByDefault: kmsg.ConfigSourceDefaultConfig, AtStart: kmsg.ConfigSourceStaticBrokerConfig,
 	OnAllNodes: kmsg.ConfigSourceDynamicDefaultBrokerConfig, OnThisNode: kmsg.ConfigSourceDynamicBrokerConfig,
 }
 
-// is says whether a value is the one that DescribeConfigs shows; of a secret that is none.
+// is reports whether value equals the value that DescribeConfigs returns, which is nil for a password.
 func (n *NodeConfig) is(value *string) bool {
 	if n.Type == controller.TypePassword {
 		return value == nil
@@ -138,22 +139,22 @@ func (n *NodeConfig) synonyms() []synonym {
 
 func decimal[T ~int | ~int16 | ~int32 | ~int64](v T) string { return strconv.FormatInt(int64(v), 10) }
 
-// nodeConstants are settings that tools look for and that can't be made here. Their values say what a node does.
+// nodeConstants are read-only settings that tools look for. Their values describe the node's fixed behavior.
 var nodeConstants = byName(
 	constant("min.insync.replicas", controller.TypeInt, "1",
-		"An append is answered when a majority of a shard's replicas has it, whatever this says."),
-	constant("unclean.leader.election.enable", controller.TypeBoolean, "false", "A leader has all that was acknowledged, always."),
-	constant("default.replication.factor", controller.TypeInt, fromShards, "A topic gets as many replicas as the shards have; shard.replication.factor sets their number."),
-	constant("offsets.topic.replication.factor", controller.TypeShort, fromShards, "Offsets are replicated as their group's shard is."),
-	constant("transaction.state.log.replication.factor", controller.TypeShort, fromShards, "Transactions are not served."),
-	constant("transaction.state.log.min.isr", controller.TypeInt, "1", "Transactions are not served."),
+		"An append is acknowledged when a majority of the shard's replicas has it, regardless of this value."),
+	constant("unclean.leader.election.enable", controller.TypeBoolean, "false", "A leader always has all acknowledged records."),
+	constant("default.replication.factor", controller.TypeInt, fromShards, "A topic has the replication factor of its shards, which shard.replication.factor sets."),
+	constant("offsets.topic.replication.factor", controller.TypeShort, fromShards, "Offsets have the replication factor of their group's shard."),
+	constant("transaction.state.log.replication.factor", controller.TypeShort, fromShards, "Transaction state has the replication factor of its shard."),
+	constant("transaction.state.log.min.isr", controller.TypeInt, "1", "Transaction state is committed by a majority of the shard's replicas, regardless of this value."),
 	constant("inter.broker.protocol.version", controller.TypeString, "3.3-IV3",
-		"The lowest level of a Kafka cluster without ZooKeeper, for tools that look here for a version; nodes speak a protocol of their own."),
+		"The lowest level of a Kafka cluster without ZooKeeper, for tools that read a version here. Nodes use their own protocol."),
 	constant("replica.alter.log.dirs.io.max.bytes.per.second", controller.TypeDouble, "1.7976931348623157E308",
-		"A node has one data directory, so nothing is moved between several."),
+		"A node has one data directory, so replicas never move between directories."),
 )
 
-// fromShards stands for a value that is no constant.
+// fromShards is a placeholder for a value that is computed from the shards' replica counts.
 const fromShards = "the shards' replicas"
 
 func constant(name string, kind controller.ConfigType, value, doc string) NodeConfig {
@@ -168,7 +169,7 @@ func byName(configs ...NodeConfig) map[string]NodeConfig {
 	return all
 }
 
-// settings are the node's settings as they are now; none where the front was given none.
+// settings returns the node's current settings, or nil if the front has none.
 func (f *Front) settings() map[string]NodeConfig {
 	if f.options().Settings == nil {
 		return nil
@@ -176,7 +177,7 @@ func (f *Front) settings() map[string]NodeConfig {
 	return f.options().Settings.NodeConfigs()
 }
 
-// nodeConfig finds what holds on this node for a setting.
+// nodeConfig looks up a setting of this node, including the constants.
 func (f *Front) nodeConfig(settings map[string]NodeConfig, name string) (NodeConfig, bool) {
 	if c, ok := settings[name]; ok {
 		return c, true
@@ -191,7 +192,7 @@ func (f *Front) nodeConfig(settings map[string]NodeConfig, name string) (NodeCon
 	return c, true
 }
 
-// fewestReplicas is the number of replicas that every partition has at least.
+// minReplicas returns the smallest replica count of any shard.
 func fewestReplicas(img *image.Image) int {
 	fewest := 0
 	for shard := range img.Shards() {
@@ -202,7 +203,7 @@ func fewestReplicas(img *image.Image) int {
 	return fewest
 }
 
-// brokerConfigs are the settings of this node, in no order.
+// brokerConfigs returns the settings of this node, unordered.
 func (f *Front) brokerConfigs() []config {
 	settings := f.settings()
 	out := make([]config, 0, len(settings)+len(nodeConstants))
@@ -215,7 +216,7 @@ func (f *Front) brokerConfigs() []config {
 	return out
 }
 
-// clusterConfigs are what was set on all running nodes at once.
+// clusterConfigs returns the cluster-wide dynamic configs.
 func (f *Front) clusterConfigs() []config {
 	var out []config
 	for _, n := range f.settings() {

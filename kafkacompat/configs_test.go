@@ -46,7 +46,7 @@ func configOf(t testing.TB, r kmsg.DescribeConfigsResponseResource, name string)
 	return r.Configs[i]
 }
 
-// synonymText writes synonyms as name=value/source.
+// synonymText formats synonyms as name=value/source.
 func synonymText(c kmsg.DescribeConfigsResponseResourceConfig) string {
 	var all []string
 	for _, s := range c.ConfigSynonyms {
@@ -55,7 +55,7 @@ func synonymText(c kmsg.DescribeConfigsResponseResourceConfig) string {
 	return strings.Join(all, " ")
 }
 
-// knownSettings are a node's settings that stay as they are, but for notes of what was asked for.
+// knownSettings is a fake of fixed node settings that records the requested changes.
 type knownSettings struct {
 	configs map[string]NodeConfig
 	mu      sync.Mutex
@@ -76,14 +76,16 @@ func (s *knownSettings) AlterSettings(_ context.Context, on image.NodeID, change
 	return nil
 }
 
-// askedFor lists the notes. An answer over a socket does not order the front's writes before the test's reads, the lock does.
+// requests returns the recorded changes. A response over a socket does not order the front's writes before the test's
+// reads; the lock does.
 func (s *knownSettings) askedFor() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.asked)
 }
 
-// settledOptions are a node on which retention was set, and which has another default for batches than Kafka.
+// customOptions returns the options of a node with a retention setting and a batch size default that differs from
+// Kafka's.
 func settledOptions() Options {
 	o := Options{Topics: image.DefaultSettings(), Partitions: 4}
 	o.Topics.MaxMessageBytes, o.Topics.RetentionMs = 4<<20, 3_600_000
@@ -143,7 +145,7 @@ func TestDescribeTopicConfigs(t *testing.T) {
 	}
 }
 
-// What one of RocketMQ's brokers was told stands beside what holds for all, and can be written back.
+// An override for one RocketMQ broker is listed next to the topic-wide value, and can be written back.
 func TestDescribeConfigsOfOneBroker(t *testing.T) {
 	d := openDoor(t, settledOptions())
 	d.node.create("orders", 1, "rocketmq.perm", "4", "rocketmq.perm/broker-a", "2")
@@ -215,8 +217,8 @@ func TestDescribeConfigsOfWhat(t *testing.T) {
 	}
 }
 
-// TestLargeDescriptions: an answer that is many times as large as its question waits for room, gives it back when it has left,
-// and is refused where it would never fit.
+// TestLargeDescriptions: a response many times larger than its request waits for memory, releases it once written, and
+// is rejected if it can never fit.
 func TestLargeDescriptions(t *testing.T) {
 	d := openDoor(t, Options{MaxFetchBytes: 1 << 20, FetchMemoryBytes: 2 << 20})
 	d.node.create("orders", 1)
@@ -272,7 +274,7 @@ func TestLargeDescriptions(t *testing.T) {
 	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "ask for some at a time") })
 }
 
-// TestPlainTopicsShareTheirConfigs: tools ask for the configs of all topics at once, however many there are.
+// TestPlainTopicsShareTheirConfigs: tools can request the configs of any number of topics at once.
 func TestPlainTopicsShareTheirConfigs(t *testing.T) {
 	d := openDoor(t, Options{MaxFetchBytes: 1 << 20, FetchMemoryBytes: 2 << 20})
 	d.node.create("orders", 1)
@@ -308,7 +310,7 @@ func TestPlainTopicsShareTheirConfigs(t *testing.T) {
 	}
 }
 
-// change is a config change as text: name=value, name! to delete, name+=value, name-=value.
+// change parses config operations from text: name=value, name! to delete, name+=value, name-=value.
 func change(kind kmsg.ConfigResourceType, name string, ops ...string) kmsg.IncrementalAlterConfigsRequestResource {
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, op := range ops {
@@ -405,7 +407,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	}
 }
 
-// TestAlterConfigs: the older request replaces all that was set.
+// TestAlterConfigs: the non-incremental request replaces all overrides.
 func TestAlterConfigs(t *testing.T) {
 	d := openDoor(t, Options{Settings: &knownSettings{}})
 	d.node.create("orders", 1, "retention.ms", "60000", "retention.bytes", "5")

@@ -10,12 +10,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ConsumerGroupDescribe, v0-v1 (KIP-848): groups of the consumer protocol with what their members have and shall have.
+// ConsumerGroupDescribe, v0-v1 (KIP-848): consumer protocol groups with their members' current and target assignments.
 //
-// v1 says by which protocol a member came. RocketMQ's members are shown with the topics that they read, with partitions if they have locked them, and of no type.
-// For groups of the classic protocol there is DescribeGroups, and each says of the other's that there is none.
+// v1 adds the member type. RocketMQ members are listed with their subscribed topics, the partitions that they have
+// locked, and an unknown type. Classic groups use DescribeGroups; each API reports the other's groups as not found.
 
-// Types of members.
+// Member types.
 const (
 	otherMember    = -1
 	classicMember  = 0
@@ -36,7 +36,7 @@ func (f *Front) consumerGroupDescribe(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-// groupKind is a kind of group whose coordinator assigns partitions, as Kafka's errors name it.
+// groupKind is a type of group with server-side assignment, as Kafka's error messages name it.
 type groupKind string
 
 const (
@@ -54,7 +54,7 @@ func (f *Front) describeConsumerGroup(name string, kind groupKind, topics *topic
 	}
 	switch {
 	case errors.Is(err, group.ErrUnknownGroup):
-		err = faultf(groupIDNotFound, "Group %s not found.", name) // Kafka's own words, like the next: its tools show them
+		err = faultf(groupIDNotFound, "Group %s not found.", name) // Kafka's wording, as below: its tools print it
 	case err == nil && (kind == consumerKind && !d.Consumer || kind == shareKind && !d.Share):
 		err = faultf(groupIDNotFound, "Group %s is not a %s group.", name, kind)
 	}
@@ -87,7 +87,7 @@ func describedMember(from *group.DescribedMember, topics *topicSnapshot) kmsg.Co
 	return m
 }
 
-// assignmentOf names partitions, but for those of topics that are gone.
+// assignmentOf converts queues to an assignment, omitting deleted topics.
 func assignmentOf(queues []message.Queue, topics *topicSnapshot) kmsg.Assignment {
 	a := kmsg.NewAssignment()
 	a.TopicPartitions = []kmsg.AssignmentTopicPartition{}

@@ -13,20 +13,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ConsumerGroupHeartbeat, v0-v1 (KIP-848): a member of a consumer group joins, lives, hears what it shall read and leaves.
+// ConsumerGroupHeartbeat, v0-v1 (KIP-848): a consumer group member joins, stays alive, receives its assignment and
+// leaves.
 //
-// v1 members make their own ids, and may subscribe by a regular expression. The answer names partitions only if they are others than before, or if the
-// request says everything.
+// v1 members generate their own ids and may subscribe by regular expression. The response carries the assignment only
+// if it has changed or the request is a full one.
 //
-// While nodes of older versions run, which can't read what is stored of such groups, the answer is UNSUPPORTED_VERSION, as from Apache Kafka where
-// the protocol is switched off: franz-go goes on with the classic protocol then.
+// While the cluster has older nodes that cannot read the stored state of such groups, the response is
+// UNSUPPORTED_VERSION, as from Apache Kafka with the protocol disabled. franz-go then falls back to the classic
+// protocol.
 
 func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
 	completeRejoin(req)
 	host, err := f.consumerCoordinator(req)
 	if err != nil {
-		f.complaints.about(r.Conn, "a consumer was refused", "group", req.Group, "err", err)
+		f.complaints.about(r.Conn, "consumer heartbeat rejected", "group", req.Group, "err", err)
 		return kafka.Now(heardResponse(group.Heard{Err: err}))
 	}
 	beat := consumerHeartbeatOf(req)
@@ -36,7 +38,7 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	return awaitHeard(r, host, beat, heardResponse)
 }
 
-// awaitHeard gives the heartbeat of a member of a consumer group or a share group to the coordinator, and responds with its answer.
+// awaitHeartbeat passes a consumer group or share group heartbeat to the coordinator and responds with the result.
 func awaitHeard[R kafka.Response](r *kafka.Request, host *group.Host, h *group.ConsumerHeartbeat, respond func(group.Heard) R) kafka.Reply {
 	h.ClientID, h.ClientHost, h.Subscribes = deref(r.ClientID), "/"+r.Conn.RemoteAddr().Addr().String(), h.Topics != nil
 	answer := host.ConsumerHeartbeat(h)
@@ -49,11 +51,12 @@ func awaitHeard[R kafka.Response](r *kafka.Request, host *group.Host, h *group.C
 	})
 }
 
-// defaultRebalanceTimeout is the default of max.poll.interval.ms in librdkafka and in Java's client.
+// defaultRebalanceTimeout is the default of max.poll.interval.ms in librdkafka and the Java client.
 const defaultRebalanceTimeout = 5 * time.Minute
 
-// completeRejoin fills in a join that has a subscription and nothing else. librdkafka sends one if it has unsubscribed during a revocation and
-// subscribes again. Apache Kafka refuses it, which is fatal for the consumer. It has left the group and owns nothing, so it can safely join.
+// completeRejoin fills in a join that carries only a subscription. librdkafka sends one when it unsubscribes during a
+// revocation and then subscribes again. Apache Kafka rejects it, which is fatal for the consumer. The consumer has left
+// the group and owns no partitions, so it can safely join.
 func completeRejoin(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	subscribes := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
 	if req.MemberEpoch == 0 && subscribes && req.RebalanceTimeoutMillis == -1 && req.Topics == nil {
@@ -63,7 +66,7 @@ func completeRejoin(req *kmsg.ConsumerGroupHeartbeatRequest) {
 
 func (f *Front) consumerCoordinator(req *kmsg.ConsumerGroupHeartbeatRequest) (*group.Host, error) {
 	if !controller.ConsumerGroups(f.node.Image()) {
-		return nil, faultf(unsupportedVersion, "not all nodes of the cluster know groups of the consumer protocol (KIP-848) yet: upgrade them, or set group.protocol=classic in the client")
+		return nil, faultf(unsupportedVersion, "not all nodes support the consumer group protocol (KIP-848) yet; upgrade them, or set group.protocol=classic in the client")
 	}
 	if wrong := wrongHeartbeat(req); wrong != "" {
 		return nil, faultf(invalidRequest, "%s", wrong)
@@ -71,7 +74,7 @@ func (f *Front) consumerCoordinator(req *kmsg.ConsumerGroupHeartbeatRequest) (*g
 	return f.coordinator(req.Group)
 }
 
-// wrongHeartbeat says why a request can't be right, in Kafka's own words.
+// validateHeartbeat returns Kafka's error message for an invalid request, or "" for a valid one.
 func wrongHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) string {
 	empty := func(s *string) bool { return s != nil && *s == "" }
 	switch epoch := req.MemberEpoch; {

@@ -32,7 +32,7 @@ func beat(t *testing.T, c net.Conn, req *kmsg.ConsumerGroupHeartbeatRequest) *km
 	return ask(t, c, req, 1, kmsg.NewPtrConsumerGroupHeartbeatResponse())
 }
 
-// assigned writes an answer's partitions as "0 1", or "-" if it has none because nothing has changed.
+// assigned formats a response's partitions as "0 1", or "-" if the assignment is unchanged.
 func assigned(r *kmsg.ConsumerGroupHeartbeatResponse) string {
 	if r.Assignment == nil {
 		return "-"
@@ -46,7 +46,7 @@ func assigned(r *kmsg.ConsumerGroupHeartbeatResponse) string {
 	return strings.Join(all, " ")
 }
 
-// TestConsumerGroupHeartbeat goes through the life of a group, with the answers that Apache Kafka 4.3.1 gives to the same requests.
+// TestConsumerGroupHeartbeat covers a group's life cycle. The expected responses are those of Apache Kafka 4.3.1.
 func TestConsumerGroupHeartbeat(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
@@ -73,12 +73,12 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 		{"a", 1, nil, none, "1: -"},
 		{"a", 9, nil, fencedMemberEpoch, ""},
 		{"b", 1, nil, unknownMemberID, ""},
-		{"b", 0, nil, none, "2: "},         // waits
-		{"a", 1, nil, none, "1: 0 1"},      // gives up two
-		{"a", 1, nil, none, "1: -"},        // has not done so yet
-		{"b", 2, nil, none, "2: -"},        // and so on
-		{"a", 1, owns(0, 1), none, "2: -"}, // now
-		{"a", 1, owns(0, 1), none, "2: -"}, // the answer got lost
+		{"b", 0, nil, none, "2: "},         // waits for partitions
+		{"a", 1, nil, none, "1: 0 1"},      // must revoke two partitions
+		{"a", 1, nil, none, "1: -"},        // has not revoked them yet
+		{"b", 2, nil, none, "2: -"},        // still waits
+		{"a", 1, owns(0, 1), none, "2: -"}, // confirms the revocation
+		{"a", 1, owns(0, 1), none, "2: -"}, // retry after a lost response
 		{"a", 1, owns(2), fencedMemberEpoch, ""},
 		{"b", 2, nil, none, "2: 2 3"},
 		{"b", -1, nil, none, "-1: -"},
@@ -88,7 +88,7 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 		{"s2", 4, static("i"), fencedInstanceID, ""},
 		{"s1", -2, static("i"), none, "-2: -"},
 		{"s2", 0, static("i"), none, "4: "},
-		{"a", 3, owns(0, 1), none, "4: 0 1"}, // it had given up two already
+		{"a", 3, owns(0, 1), none, "4: 0 1"}, // had already revoked two
 		{"s2", 4, static("i"), none, "4: 2 3"},
 		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = kmsg.StringPtr("odd") }, unsupportedAssignor, ""},
 		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = kmsg.StringPtr("a[") }, invalidRegularExpression, ""},
@@ -108,7 +108,7 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 			t.Fatalf("step %d, %s at %d: error %d %q, %q; want %d, %q", i, step.member, step.epoch, r.ErrorCode, deref(r.ErrorMessage), got, step.code, step.want)
 		}
 	}
-	n.restart() // what was answered is stored
+	n.restart() // acknowledged state is durable
 	n.loaded()
 	c = n.dial()
 	if r := beat(t, c, consumerHeartbeat("a", 4, owns(0, 1))); r.ErrorCode != none || assigned(r) != "-" {
@@ -116,7 +116,7 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 	}
 }
 
-// librdkafka joins with nothing but its subscription after it has unsubscribed during a revocation.
+// librdkafka joins with only a subscription after it has unsubscribed during a revocation.
 func TestAJoinWithASubscriptionAloneIsTaken(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
@@ -128,7 +128,8 @@ func TestAJoinWithASubscriptionAloneIsTaken(t *testing.T) {
 	}
 }
 
-// TestConsumerGroupsAreDescribed: by the requests for them and not by the others, and listed by type and state.
+// TestConsumerGroupsAreDescribed: only ConsumerGroupDescribe describes them, and ListGroups filters them by type and
+// state.
 func TestConsumerGroupsAreDescribed(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
@@ -168,7 +169,8 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 	}
 }
 
-// TestOffsetsOfConsumerGroups: members commit and fetch at their epoch, or where they have had the partition since the one they say.
+// TestOffsetsOfConsumerGroups: members commit and fetch with their current epoch, or with an older one if they have
+// owned the partition since then.
 func TestOffsetsOfConsumerGroups(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
@@ -177,7 +179,7 @@ func TestOffsetsOfConsumerGroups(t *testing.T) {
 	c := n.dial()
 	beat(t, c, consumerHeartbeat("a", 0, nil))
 	beat(t, c, consumerHeartbeat("b", 0, nil))
-	beat(t, c, consumerHeartbeat("a", 1, nil)) // gives up partition 1
+	beat(t, c, consumerHeartbeat("a", 1, nil)) // must revoke partition 1
 	beat(t, c, consumerHeartbeat("a", 1, func(r *kmsg.ConsumerGroupHeartbeatRequest) {
 		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: orders.ID, Partitions: []int32{0}}}
 	}))
@@ -190,7 +192,7 @@ func TestOffsetsOfConsumerGroups(t *testing.T) {
 	}{
 		{"a", 2, 0, none, none},
 		{"a", 1, 0, none, staleMemberEpoch},
-		{"a", 1, 1, staleMemberEpoch, staleMemberEpoch}, // it is b's now
+		{"a", 1, 1, staleMemberEpoch, staleMemberEpoch}, // b owns the partition
 		{"a", 3, 0, staleMemberEpoch, staleMemberEpoch},
 		{"x", 2, 0, unknownMemberID, unknownMemberID},
 		{"", -1, 0, unknownMemberID, none},
@@ -209,7 +211,8 @@ func TestOffsetsOfConsumerGroups(t *testing.T) {
 	}
 }
 
-// TestSubscribable: expressions match what is there now, and a snapshot is another version only when topics have changed.
+// TestSubscribable: regular expressions match the current topics, and the snapshot version changes only when topics
+// change.
 func TestSubscribable(t *testing.T) {
 	img, err := new(image.Image).Apply(&image.Cluster{ID: "c", Slots: 1}, &image.Topic{ID: image.UUID{1}, Name: "orders", Queues: make([]image.Placement, 2)})
 	if err != nil {
@@ -254,7 +257,8 @@ func TestSubscribable(t *testing.T) {
 	}
 }
 
-// TestOldNodesKnowNoConsumerGroups: what is stored of such a group could not be read by all nodes, so clients are told to wait.
+// TestConsumerProtocolRejectedWithOlderNodes: older nodes cannot read the stored state of such groups, so the requests
+// are rejected.
 func TestOldNodesKnowNoConsumerGroups(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
@@ -274,7 +278,7 @@ func TestOldNodesKnowNoConsumerGroups(t *testing.T) {
 	}
 }
 
-// TestTimesOfAGroup: a group's own settings hold for its members, within what the node allows.
+// TestGroupTimeoutOverrides: a group's overrides apply to its members, within the node's bounds.
 func TestTimesOfAGroup(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
@@ -311,8 +315,8 @@ func TestTimesOfAGroup(t *testing.T) {
 	}
 }
 
-// TestOtherMembersOfConsumerGroups: RocketMQ's consumers share the queues of a consumer group by themselves. They are shown beside its members, get
-// no partitions from the coordinator, and keep the group from being deleted.
+// TestRocketMQMembersInConsumerGroups: RocketMQ consumers assign queues on the client side. They are listed with the
+// group's members, get no partitions from the coordinator, and prevent the group's deletion.
 func TestOtherMembersOfConsumerGroups(t *testing.T) {
 	t.Parallel()
 	clients := group.NewClients(1)
@@ -325,7 +329,7 @@ func TestOtherMembersOfConsumerGroups(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	var g kmsg.ConsumerGroupDescribeResponseGroup
-	bubble.Eventually(t, func() bool { // the coordinator hears of the other front's clients by itself
+	bubble.Eventually(t, func() bool { // the coordinator learns of RocketMQ clients asynchronously
 		g = ask(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing"}}, 1, kmsg.NewPtrConsumerGroupDescribeResponse()).Groups[0]
 		return len(g.Members) == 2
 	})

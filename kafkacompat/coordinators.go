@@ -15,15 +15,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// coordinators are the hosts of groups and of transactions, one of each for each shard of which this node has a replica; a host coordinates while its
-// shard is led here. They start without being asked, because sessions end and offsets grow old when nobody asks.
+// coordinators holds one group host and one transaction host per local shard replica. A host coordinates while this
+// node leads its shard. Hosts start eagerly, because sessions and offsets must expire even without requests.
 type coordinators struct {
 	f    *Front
 	ctx  context.Context
 	stop context.CancelFunc
-	done chan struct{} // closed when follow has ended
+	done chan struct{} // closed when follow returns
 
-	mu     sync.Mutex // guards what follows; not held while a host is closed
+	mu     sync.Mutex // guards the fields below; not held while closing a host
 	hosts  map[image.ShardID]*coordinator
 	closed bool
 }
@@ -32,7 +32,7 @@ type coordinator struct {
 	*group.Host
 	transactions *txn.Host
 	store        *rocketcore.Store
-	log          *grouplog.Log // what the shard keeps for them, as records
+	log          *grouplog.Log // the shard's group state as __consumer_offsets records
 }
 
 func newCoordinators(f *Front) *coordinators {
@@ -41,13 +41,14 @@ func newCoordinators(f *Front) *coordinators {
 	return c
 }
 
-// start begins to coordinate. The front must be whole: a coordinator that finds decided transactions tells its own node's shards at once.
+// start begins coordinating. The front must be fully initialized: a coordinator that finds decided transactions
+// immediately writes their markers to local shards.
 func (c *coordinators) start() {
 	c.look()
 	go c.follow()
 }
 
-// shardsInterval is how often new shards are looked for; one that is asked for is found at once.
+// shardsInterval is the period of the scan for new shards. A request for a new shard opens its hosts immediately.
 const shardsInterval = 5 * time.Second
 
 func (c *coordinators) follow() {
@@ -57,7 +58,7 @@ func (c *coordinators) follow() {
 	}
 }
 
-// look brings the hosts in step with the replicas that are open here.
+// reconcile opens and closes hosts to match the local replicas.
 func (c *coordinators) look() {
 	for shard := range c.f.node.Image().Shards() {
 		if _, err := c.of(shard.ID); err != nil {
@@ -66,7 +67,7 @@ func (c *coordinators) look() {
 	}
 }
 
-// of finds the host of a shard's groups, and starts it if need be.
+// of returns a shard's group host, starting it if necessary.
 func (c *coordinators) of(shard image.ShardID) (*group.Host, error) {
 	found, err := c.find(shard)
 	if err != nil {
@@ -109,7 +110,7 @@ func (c *coordinators) find(shard image.ShardID) (*coordinator, error) {
 	}
 	c.mu.Unlock()
 	if had != nil {
-		had.close() // its store is closed, so it has nothing to do any more
+		had.close() // its store is closed
 	}
 	return found, err
 }
@@ -122,13 +123,13 @@ func (c *coordinators) openTransactions(shard image.ShardID, store *rocketcore.S
 	})
 }
 
-// close ends both hosts.
+// close stops both hosts.
 func (c *coordinator) close() {
 	c.transactions.Close()
 	c.Close()
 }
 
-// drop ends the host of a shard whose replica is not open any more.
+// drop stops the hosts of a shard whose local replica is closed.
 func (c *coordinators) drop(shard image.ShardID) {
 	c.mu.Lock()
 	had := c.hosts[shard]
@@ -139,7 +140,7 @@ func (c *coordinators) drop(shard image.ShardID) {
 	}
 }
 
-// topic names a topic, also one that only RocketMQ's clients can name.
+// topic returns a topic's Kafka name, or its RocketMQ name if it has no Kafka name.
 func (c *coordinators) topic(id message.TopicID) (string, bool) {
 	t, ok := c.f.node.Image().TopicByID(image.UUID(id))
 	if !ok {
@@ -151,7 +152,7 @@ func (c *coordinators) topic(id message.TopicID) (string, bool) {
 	return t.Name, true
 }
 
-// all are the hosts of all shards.
+// all returns the group hosts of all local shards.
 func (c *coordinators) all() []*group.Host {
 	c.look()
 	c.mu.Lock()
@@ -163,7 +164,7 @@ func (c *coordinators) all() []*group.Host {
 	return hosts
 }
 
-// transactionHosts are the hosts of all shards' transactions.
+// transactionHosts returns the transaction hosts of all local shards.
 func (c *coordinators) transactionHosts() []*txn.Host {
 	c.look()
 	c.mu.Lock()
@@ -175,7 +176,7 @@ func (c *coordinators) transactionHosts() []*txn.Host {
 	return hosts
 }
 
-// configure changes the options of every host; those that come later start with them.
+// configure updates the options of every running host. Hosts that start later read the new options.
 func (c *coordinators) configure(o *Options) {
 	for _, h := range c.all() {
 		h.Configure(o.Groups)
@@ -198,8 +199,8 @@ func (c *coordinators) close() {
 	}
 }
 
-// coordinator finds the host of a group. It exists if this node has a replica of the group's shard; whether that one leads,
-// the host says.
+// coordinator returns a group's host. The host exists if this node has a replica of the group's shard; the host itself
+// checks leadership.
 func (f *Front) coordinator(name string) (*group.Host, error) {
 	host, err := f.groups.of(f.node.Image().Slot(name))
 	if err != nil {
@@ -208,10 +209,10 @@ func (f *Front) coordinator(name string) (*group.Host, error) {
 	return host, nil
 }
 
-// topics are those that members of groups may subscribe to.
+// topics returns the topics that group members may subscribe to.
 func (f *Front) topics() group.Topics { return f.subscribable.at(f.node.Image()) }
 
-// groupSetting is what is set on a group, "" if nothing is.
+// groupSetting returns a group's config override, or "" if it has none.
 func (f *Front) groupSetting(name, config string) string {
 	if g, ok := f.node.Image().Group(name); ok {
 		return g.Configs[config]
@@ -219,5 +220,5 @@ func (f *Front) groupSetting(name, config string) string {
 	return ""
 }
 
-// Coordinator finds the coordinator of a shard's groups, if this node has a replica of the shard.
+// Coordinator returns the coordinator of a shard's groups, if this node has a replica of the shard.
 func (f *Front) Coordinator(shard image.ShardID) (*group.Host, error) { return f.groups.of(shard) }

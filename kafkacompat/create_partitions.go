@@ -9,9 +9,10 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// CreatePartitions, v0-v3: more partitions for topics, each for itself, answered when they take appends (KIP-195).
+// CreatePartitions, v0-v3 (KIP-195): adds partitions to each topic independently, and responds when they accept
+// appends.
 //
-// v2 flexible; v1, v3 throttling only. Every topic of the request has an answer.
+// v2 flexible; v1 and v3 change only throttling. The response has an entry for every requested topic.
 
 func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.CreatePartitionsRequest)
@@ -22,7 +23,7 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 		resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 		img := f.node.Image()
 		cmd := &controller.GrowTopics{ValidateOnly: req.ValidateOnly}
-		var place []int // in the answer, of each of the command's topics
+		var place []int // response index of each topic in the command
 		answer := func(i int, err error) {
 			resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = codeOf(err), sentence(err)
 		}
@@ -30,7 +31,7 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 			asked := &req.Topics[i]
 			resp.Topics[i].Topic = asked.Topic
 			if len(req.Topics) > controller.MaxTopicsPerCommand {
-				answer(i, faultf(invalidRequest, "%d topics in one request, at most %d are taken", len(req.Topics), controller.MaxTopicsPerCommand))
+				answer(i, faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics), controller.MaxTopicsPerCommand))
 				continue
 			}
 			topic, err := f.topicNamed(img, asked.Topic)

@@ -11,10 +11,11 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// CreateTopics, v2-v7: topics, each for itself, answered when they take appends. Partitions may be assigned by hand.
+// CreateTopics, v2-v7: creates each topic independently, and responds when they accept appends. Partitions may be
+// assigned manually.
 //
-// v4 -1 for the broker's number of partitions and replicas (KIP-464); v5 flexible, configs in the answer (KIP-525); v6 may
-// be throttled; v7 topic ids. What is legal is decided in kraft/controller, on the metadata log.
+// v4 -1 selects the default partition count and replication factor (KIP-464); v5 flexible, configs in the response
+// (KIP-525); v6 may be throttled; v7 topic ids. kraft/controller validates the topics when it applies the command.
 
 func (f *Front) createTopics(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.CreateTopicsRequest)
@@ -23,7 +24,7 @@ func (f *Front) createTopics(r *kafka.Request) kafka.Reply {
 		defer cancel()
 		resp := kmsg.NewPtrCreateTopicsResponse()
 		if len(req.Topics) > controller.MaxTopicsPerCommand {
-			err := faultf(invalidRequest, "%d topics in one request, at most %d are taken", len(req.Topics), controller.MaxTopicsPerCommand)
+			err := faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics), controller.MaxTopicsPerCommand)
 			for i := range req.Topics {
 				resp.Topics = append(resp.Topics, notCreated(req.Topics[i].Topic, err))
 			}
@@ -74,7 +75,7 @@ func notCreated(name string, err error) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.ErrorCode, out.ErrorMessage = name, codeOf(err), sentence(err)
 	if errors.Is(err, controller.ErrTopicExists) {
-		out.ErrorMessage = kmsg.StringPtr("Topic '" + name + "' already exists.") // Kafka's own words: scripts look for them
+		out.ErrorMessage = kmsg.StringPtr("Topic '" + name + "' already exists.") // Kafka's wording: scripts match it
 	}
 	out.NumPartitions, out.ReplicationFactor = -1, -1
 	return out

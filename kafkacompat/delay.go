@@ -10,12 +10,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// maxCutBytes bounds the expanded records of a batch that is cut, all of which are in memory at once.
+// maxSplitBytes limits the decompressed size of a batch that is split, because all its records are in memory at once.
 const maxCutBytes = 16 << 20
 
-// delay gives an append the due times that its records' headers ask for: DELAY (a level), TIMER_DELAY_SEC, TIMER_DELAY_MS,
-// TIMER_DELIVER_MS, with RocketMQ's meaning. Applications have headers named DELAY, too: one that is no delay level is data. A batch whose records are due at different times is cut where the time changes;
-// the producer's sequence goes on through the pieces, and what came in one request is stored or refused in one.
+// delay sets an append's due times from its records' headers, with RocketMQ's semantics: DELAY (a level),
+// TIMER_DELAY_SEC, TIMER_DELAY_MS and TIMER_DELIVER_MS. Applications also use headers named DELAY, so a value that is
+// not a delay level is treated as data. A batch with different due times is split where the time changes. The
+// producer's sequence continues across the parts, which are stored or rejected atomically.
 func (f *Front) delay(a *rocketcore.Append, now int64) error {
 	dues, err := f.dues(a.Queue.Topic, a.Batch, now)
 	if err != nil || dues == nil {
@@ -34,7 +35,7 @@ func (f *Front) delay(a *rocketcore.Append, now int64) error {
 	for _, end := range ends {
 		o := message.BuildOptions{Codec: a.Batch.Codec()}
 		if id := a.Batch.ProducerID(); id >= 0 {
-			// Sequences go round from the highest int32 to 0.
+			// Sequence numbers wrap from the maximum int32 to 0.
 			o.Producer = &message.Producer{
 				ID: id, Epoch: a.Batch.ProducerEpoch(), Sequence: int32((int64(a.Batch.BaseSequence()) + int64(begin)) & (1<<31 - 1)),
 			}
@@ -48,13 +49,13 @@ func (f *Front) delay(a *rocketcore.Append, now int64) error {
 	return nil
 }
 
-// recordDue is when a record is due, 0 if at once, and what it is found by.
+// recordDue is a record's due time (0 for immediate delivery) and the hash of its message id.
 type recordDue struct {
 	due  int64
 	mark uint32
 }
 
-// dues works out when each record of a batch is due; nil if all of them are to be delivered at once.
+// dues returns the due time of each record in a batch, or nil if no record is delayed.
 func (f *Front) dues(topic message.TopicID, batch message.Batch, now int64) ([]recordDue, error) {
 	it, err := batch.Iterate(message.Limits{})
 	if err != nil {
@@ -91,8 +92,8 @@ func (f *Front) dues(topic message.TopicID, batch message.Batch, now int64) ([]r
 	return all, nil
 }
 
-// isLevel says whether a header's value is a delay level. RocketMQ takes one that is too high for the highest; here that goes for the levels
-// that there usually are, so that a number of milliseconds does not put a record off for hours.
+// isLevel reports whether a header value is a delay level. RocketMQ clamps a level that is too high. Here only levels
+// up to the default count are clamped, so that a value in milliseconds does not delay a record for hours.
 func isLevel(value string, levels message.DelayLevels) bool {
 	n, err := strconv.Atoi(value)
 	return err == nil && n >= 0 && n <= max(len(levels), usualLevels)
@@ -100,13 +101,13 @@ func isLevel(value string, levels message.DelayLevels) bool {
 
 var usualLevels = len(message.DefaultDelayLevels())
 
-// ownDelays are the topics with headers DELAY that are data, each of which stands in the log once.
+// delayHeaderLog tracks topics whose DELAY headers are application data, so that each is logged once.
 type ownDelays struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	told map[message.TopicID]bool
 }
 
-// maxOwnDelays bounds the topics that are told of.
+// maxDelayHeaderTopics limits the number of topics logged.
 const maxOwnDelays = 100
 
 func (o *ownDelays) tell(f *Front, topic message.TopicID, value string) {
@@ -123,12 +124,12 @@ func (o *ownDelays) tell(f *Front, topic message.TopicID, value string) {
 		return
 	}
 	if t, ok := f.node.Image().TopicByID(image.UUID(topic)); ok {
-		f.log.Info("records have a header DELAY that is no delay level: it is data; with message.type=NORMAL no header of the topic delays records",
+		f.log.Info("DELAY header is not a delay level, treating it as data; set message.type=NORMAL to disable delay headers for the topic",
 			"topic", t.Name, "value", text.Name(value))
 	}
 }
 
-// headerNamed returns the last header of a name.
+// headerNamed returns the value of the last header with the given name.
 func headerNamed(headers []message.Header, name string) (string, bool) {
 	for i := len(headers) - 1; i >= 0; i-- {
 		if headers[i].Key == name {
@@ -138,7 +139,7 @@ func headerNamed(headers []message.Header, name string) (string, bool) {
 	return "", false
 }
 
-// runs returns where the due time changes: the ends of runs of records that are due together.
+// runs returns the end index of each run of records with the same due time.
 func runs(dues []recordDue) (ends []int) {
 	for i := 1; i < len(dues); i++ {
 		if dues[i].due != dues[i-1].due {

@@ -15,8 +15,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestDelayByHeader: an unmodified, idempotent franz-go producer delays records by headers, each record its own way, in one
-// batch, and a consumer gets each once, none before its time.
+// TestDelayByHeader: an unmodified, idempotent franz-go producer sends one batch whose records have different delay
+// headers. A consumer receives each record once, and none early.
 func TestDelayByHeader(t *testing.T) {
 	levels := message.DelayLevels{100 * time.Millisecond, 200 * time.Millisecond}
 	for name, codec := range map[string]kgo.CompressionCodec{"plain": kgo.NoCompression(), "zstd": kgo.ZstdCompression()} {
@@ -67,8 +67,8 @@ func TestDelayByHeader(t *testing.T) {
 	}
 }
 
-// TestOwnHeadersAreData: a header DELAY that is no delay level is an application's own, and so is every header where the topic says
-// that its messages are NORMAL. Such records are stored at once, in their order, as they came.
+// TestApplicationHeadersDoNotDelay: a DELAY header that is not a delay level is application data, as is every header in
+// a topic with message type NORMAL. Such records are stored immediately, in order and unchanged.
 func TestOwnHeadersAreData(t *testing.T) {
 	d := openNode(t, Options{Partitions: 1})
 	d.node.create("flights", 1)
@@ -105,7 +105,7 @@ func TestOwnHeadersAreData(t *testing.T) {
 func TestDelayRefusals(t *testing.T) {
 	d := openNode(t, Options{Partitions: 1})
 	client := franz(t, d, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("late"))
-	for _, value := range []string{"soon", "7776000000"} { // which is 90 days
+	for _, value := range []string{"soon", "7776000000"} { // the second value is 90 days
 		r := &kgo.Record{Value: []byte("x"), Headers: []kgo.RecordHeader{{Key: "TIMER_DELAY_MS", Value: []byte(value)}}}
 		if err := client.ProduceSync(t.Context(), r).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
 			t.Errorf("TIMER_DELAY_MS=%s: %v", value, err)
@@ -118,7 +118,7 @@ func TestDelayRefusals(t *testing.T) {
 	}
 }
 
-// TestCutBatches holds the pieces of a batch against its records: times, sequences, and which are due when.
+// TestSplitBatches checks the parts of a split batch against its records: timestamps, sequences and due times.
 func TestCutBatches(t *testing.T) {
 	front := bareFront(Options{})
 	const now = 1_000_000

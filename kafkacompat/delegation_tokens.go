@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// CreateDelegationToken and DescribeDelegationToken, v0-v3, RenewDelegationToken and ExpireDelegationToken, v0-v2:
-// all are refused, as by an Apache Kafka without delegation.token.secret.key.
+// CreateDelegationToken and DescribeDelegationToken, v0-v3, RenewDelegationToken and ExpireDelegationToken, v0-v2: all
+// are rejected, as by Apache Kafka without delegation.token.secret.key.
 
 func noTokensFor(r *kafka.Request) Code {
 	if r.Conn.Principal() == wire.Anonymous {

@@ -10,10 +10,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// DeleteGroups, v0-v3: groups without members, with their offsets (KIP-229). RocketMQ's groups are no less deleted than
-// others, and their members count no less.
+// DeleteGroups, v0-v3 (KIP-229): deletes empty groups and their offsets. RocketMQ groups and members are treated like
+// Kafka's.
 //
-// v2 flexible; v3 error messages. v1 throttle time only.
+// v2 flexible; v3 error messages. v1 changes only throttling.
 
 func (f *Front) deleteGroups(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DeleteGroupsRequest)
@@ -53,19 +53,19 @@ func (f *Front) deleteGroups(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// withoutConsumers refuses a group with members of RocketMQ.
+// checkNoRocketMQConsumers rejects a group that has RocketMQ members.
 func withoutConsumers(host *group.Host, name string) error {
 	if d, _ := host.Describe(name); len(d.Consumers) > 0 {
-		return fmt.Errorf("%w: %d of RocketMQ", group.ErrNonEmptyGroup, len(d.Consumers))
+		return fmt.Errorf("%w: %d RocketMQ consumers", group.ErrNonEmptyGroup, len(d.Consumers))
 	}
-	return nil // whatever else is wrong, the deletion says
+	return nil // the deletion reports any other error
 }
 
-// deletion is what one coordinator is to delete.
+// deletion holds the groups that one coordinator must delete.
 type deletion struct {
 	host   *group.Host
 	names  []string
-	places []int // in the answer
+	places []int // response index of each group
 	answer group.Answer[[]error]
 }
 

@@ -11,10 +11,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// DeleteRecords, v0-v2: records below an offset go, partition by partition; -1 is all that are there (KIP-107). Answered
-// when that is stored; nothing below the low watermark is served from then on.
+// DeleteRecords, v0-v2 (KIP-107): deletes each partition's records below an offset; -1 deletes all of them. The
+// response is sent after the deletion is stored, and records below the low watermark are not served afterwards.
 //
-// v2 flexible. v1 throttle time only.
+// v2 flexible. v1 changes only throttling.
 
 func (f *Front) deleteRecords(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DeleteRecordsRequest)
@@ -45,13 +45,13 @@ func (f *Front) deleteRecords(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// trims is what a request wants of one shard.
+// trims holds a request's trims for one shard.
 type trims struct {
 	wanted  []rocketcore.Trimming
 	answers []*kmsg.DeleteRecordsResponseTopicPartition
 }
 
-// planTrim notes what is to be trimmed, or answers that it can't be.
+// planTrim adds a partition's trim to its shard's batch, or sets the partition's error in the response.
 func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error, asked *kmsg.DeleteRecordsRequestTopicPartition,
 	out *kmsg.DeleteRecordsResponseTopicPartition, all map[*rocketcore.Store]*trims) {
 	var p partition
@@ -94,13 +94,14 @@ func answerTrim(out *kmsg.DeleteRecordsResponseTopicPartition, t rocketcore.Trim
 	out.LowWatermark = int64(t.Start)
 }
 
-// losesRecords refuses topics whose records may not be deleted by clients (ReplicaManager.deleteRecords, Partition.deleteRecordsOnLeader).
+// checkRecordsDeletable rejects topics whose records clients may not delete (ReplicaManager.deleteRecords,
+// Partition.deleteRecordsOnLeader).
 func (f *Front) losesRecords(topic *image.Topic) error {
 	if topic.Name == offsetsTopic {
-		return faultf(invalidTopic, "records of the internal topic %q can't be deleted", topic.Name)
+		return faultf(invalidTopic, "cannot delete records of internal topic %q", topic.Name)
 	}
 	if s := topic.Settings(f.options().Topics); s.Compact && s.KeepAll {
-		return faultf(policyViolation, "topic %q is compacted and not deleted from (%s=%s): a record goes when its key gets a new one, or a null value",
+		return faultf(policyViolation, "cannot delete records of compacted topic %q (%s=%s); write a newer record or a tombstone for the key instead",
 			topic.Name, image.CleanupPolicy, image.CompactPolicy)
 	}
 	return nil

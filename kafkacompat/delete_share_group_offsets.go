@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// DeleteShareGroupOffsets, v0 (KIP-932): has a share group without members begin anew in some topics.
+// DeleteShareGroupOffsets, v0 (KIP-932): deletes an empty share group's offsets for the given topics.
 
 func (f *Front) deleteShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DeleteShareGroupOffsetsRequest)
@@ -23,7 +23,7 @@ func (f *Front) deleteShared(ctx context.Context, req *kmsg.DeleteShareGroupOffs
 	case err != nil:
 	case d == nil:
 		err = faultf(groupIDNotFound, "Group %s not found.", req.GroupID)
-	case !d.Share && d.ProtocolType != "": // without a type it has only offsets, as AlterShareGroupOffsets leaves a new one
+	case !d.Share && d.ProtocolType != "": // a group that AlterShareGroupOffsets created has offsets but no protocol type
 		err = faultf(groupIDNotFound, "Group %s is not a share group.", req.GroupID)
 	}
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DeleteTopics, v1-v6: topics, each for itself, answered when the metadata has lost them.
+// DeleteTopics, v1-v6: deletes each topic independently, and responds when the topics are removed from the metadata.
 //
 // v3 TOPIC_DELETION_DISABLED; v4 flexible; v5 error messages; v6 by name or by id.
 
@@ -22,14 +22,14 @@ func (f *Front) deleteTopics(r *kafka.Request) kafka.Reply {
 		asked := topicsToDelete(req)
 		answers := make([]kmsg.DeleteTopicsResponseTopic, len(asked))
 		var refs []controller.TopicRef
-		var place []int // in answers, of each of refs
+		var place []int // response index of each entry in refs
 		again := repeated(asked)
 		for i, t := range asked {
 			answers[i] = kmsg.NewDeleteTopicsResponseTopic()
 			answers[i].Topic, answers[i].TopicID = t.Topic, t.TopicID
 			ref, err := f.refToDelete(req.Version, len(asked), t)
 			if again[topicKey(t)] {
-				err = faultf(invalidRequest, "a topic stands in the request more than once")
+				err = faultf(invalidRequest, "duplicate topic in request")
 			}
 			if err != nil {
 				answers[i].ErrorCode, answers[i].ErrorMessage = codeOf(err), sentence(err)
@@ -53,7 +53,7 @@ func (f *Front) deleteTopics(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// topicsToDelete brings both forms of the request into the newer one.
+// topicsToDelete converts both forms of the request to the v6 form.
 func topicsToDelete(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 	if req.Version >= 6 {
 		return req.Topics
@@ -65,7 +65,7 @@ func topicsToDelete(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTop
 	return topics
 }
 
-// topicKey is what a request calls a topic.
+// topicKey returns the name or id by which a request identifies a topic.
 func topicKey(t kmsg.DeleteTopicsRequestTopic) string {
 	if t.Topic != nil {
 		return *t.Topic
@@ -73,7 +73,7 @@ func topicKey(t kmsg.DeleteTopicsRequestTopic) string {
 	return string(t.TopicID[:])
 }
 
-// repeated are those that stand in a request more than once: none of them is deleted.
+// duplicateTopics returns the topics that appear more than once in a request. They are not deleted.
 func repeated(topics []kmsg.DeleteTopicsRequestTopic) map[string]bool {
 	seen, again := map[string]bool{}, map[string]bool{}
 	for _, t := range topics {
@@ -88,20 +88,20 @@ func (f *Front) refToDelete(version int16, asked int, t kmsg.DeleteTopicsRequest
 	byID := t.TopicID != (image.UUID{})
 	switch {
 	case f.options().NoDeleteTopics && version >= 3:
-		return controller.TopicRef{}, faultf(topicDeletionDisabled, "topics are not deleted here (delete.topic.enable)")
+		return controller.TopicRef{}, faultf(topicDeletionDisabled, "topic deletion is disabled (delete.topic.enable)")
 	case f.options().NoDeleteTopics:
-		return controller.TopicRef{}, faultf(invalidRequest, "topics are not deleted here (delete.topic.enable)")
+		return controller.TopicRef{}, faultf(invalidRequest, "topic deletion is disabled (delete.topic.enable)")
 	case asked > controller.MaxTopicsPerCommand:
-		return controller.TopicRef{}, faultf(invalidRequest, "%d topics in one request, at most %d are taken", asked, controller.MaxTopicsPerCommand)
+		return controller.TopicRef{}, faultf(invalidRequest, "request has %d topics, the limit is %d", asked, controller.MaxTopicsPerCommand)
 	case byID == (t.Topic != nil):
-		return controller.TopicRef{}, faultf(invalidRequest, "a topic is named either by its name or by its id")
+		return controller.TopicRef{}, faultf(invalidRequest, "specify either the topic name or the topic id")
 	case byID:
 		if topic, ok := f.node.Image().TopicByID(t.TopicID); ok && keptByNode(topic.Name) != nil {
 			return controller.TopicRef{}, keptByNode(topic.Name)
 		}
 		return controller.TopicRef{ID: t.TopicID}, nil
 	}
-	// Only a topic's Kafka name will do; the controller would also take the alias by which RocketMQ clients know it.
+	// Accept only the topic's Kafka name; the controller would also accept its RocketMQ alias.
 	topic, err := f.topicNamed(f.node.Image(), *t.Topic)
 	if err != nil {
 		return controller.TopicRef{}, err
@@ -109,7 +109,7 @@ func (f *Front) refToDelete(version int16, asked int, t kmsg.DeleteTopicsRequest
 	return controller.TopicRef{Name: topic.Name}, keptByNode(topic.Name)
 }
 
-// answerDeleted fills an answer with both of the topic's names, the one that Kafka clients know included.
+// setTopicDeleteResult sets the result in a response entry and, on success, the topic's id and name.
 func answerDeleted(out *kmsg.DeleteTopicsResponseTopic, t *controller.DeletedTopic) {
 	out.ErrorCode, out.ErrorMessage = codeOf(t.Err), sentence(t.Err)
 	if t.Err == nil {

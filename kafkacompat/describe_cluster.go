@@ -8,12 +8,12 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DescribeCluster, v0-v2: the cluster's id, its nodes and who takes admin requests (KIP-700).
+// DescribeCluster, v0-v2 (KIP-700): the cluster id, the brokers and the controller.
 //
-// v1 brokers or controllers may be asked for (KIP-919); v2 fenced brokers (KIP-1073). Every node serves clients and takes
-// admin requests, so the controller is the node that is asked; no listener is for controllers alone.
+// v1 selects broker or controller endpoints (KIP-919); v2 fenced brokers (KIP-1073). Every node serves clients and
+// accepts admin requests, so the receiving node is reported as the controller. There is no controller-only listener.
 
-// What DescribeCluster may ask for.
+// Endpoint types of DescribeCluster.
 const (
 	endpointBrokers     = 1
 	endpointControllers = 2
@@ -28,9 +28,9 @@ func (f *Front) describeCluster(r *kafka.Request) kafka.Reply {
 		switch {
 		case req.Version < 1 || req.EndpointType == endpointBrokers:
 		case req.EndpointType == endpointControllers:
-			err = faultf(mismatchedEndpointType, "this listener is for clients of brokers")
+			err = faultf(mismatchedEndpointType, "controller endpoints were requested from a broker listener")
 		default:
-			err = faultf(unsupportedEndpointType, "there is no endpoint type %d", req.EndpointType)
+			err = faultf(unsupportedEndpointType, "unsupported endpoint type %d", req.EndpointType)
 		}
 		if err != nil {
 			resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)

@@ -14,11 +14,11 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DescribeConfigs, v0-v4: what topics, groups and this node are set to, every config with its default.
+// DescribeConfigs, v0-v4: the configs of topics, groups and this node, including defaults.
 //
-// v1 the source of a value, and synonyms: where else a value would come from (KIP-226); v3 types and documentation
-// (KIP-569); v4 flexible. v2 throttle time only. A node answers for itself alone; clients know to which one to send a
-// question about a broker (KIP-133). What all answers may take together is bounded.
+// v1 config sources and synonyms (KIP-226); v3 types and documentation (KIP-569); v4 flexible. v2 changes only
+// throttling. A node describes only its own broker configs; clients send the request to the broker concerned (KIP-133).
+// The total memory of all responses is limited.
 
 func (f *Front) describeConfigs(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeConfigsRequest)
@@ -26,20 +26,20 @@ func (f *Front) describeConfigs(r *kafka.Request) kafka.Reply {
 		plain := f.plainTopics(req)
 		bytes := describeCost(req, plain)
 		if err := f.large.check(bytes, "resources", len(req.Resources)); err != nil {
-			return nil, err // which closes the connection
+			return nil, err // closes the connection
 		}
 		return f.large.make(ctx, bytes, func() kafka.Response { return f.describeResources(req, plain) })
 	})
 }
 
-// What an entry of an answer takes: its struct and what it points to, and its bytes on the wire.
+// Memory cost of a response entry: its struct, the data that it points to, and its encoded bytes.
 const (
 	configCost        = 224
 	configSynonymCost = 128
-	configDocCost     = 128 // on the wire; the text itself is shared
+	configDocCost     = 128 // encoded bytes only; the text is shared
 )
 
-// describeCost is about what the answer takes in memory. Of plain topics it has the configs once.
+// describeCost estimates the response's memory. Topics without overrides share one copy of the configs.
 func describeCost(req *kmsg.DescribeConfigsRequest, plain []bool) int64 {
 	each := int64(configCost)
 	if req.IncludeSynonyms {
@@ -48,7 +48,7 @@ func describeCost(req *kmsg.DescribeConfigsRequest, plain []bool) int64 {
 	if req.IncludeDocumentation {
 		each += configDocCost
 	}
-	all := int64(len(controller.TopicConfigs())) // a node has somewhat more, a group less
+	all := int64(len(controller.TopicConfigs())) // a node has somewhat more, a group fewer
 	sum := int64(0)
 	if slices.Contains(plain, true) {
 		sum = all * each
@@ -90,7 +90,7 @@ func (f *Front) describeResources(req *kmsg.DescribeConfigsRequest, plain []bool
 	return &plainConfigs{resp, plain, describeAll(req, f.topicConfigs(nil), nil)}
 }
 
-// describeAll describes configs by name, those that are named or all.
+// describeAll describes the named configs, or all of them if named is empty, ordered by name.
 func describeAll(req *kmsg.DescribeConfigsRequest, configs []config, named []string) (all []kmsg.DescribeConfigsResponseResourceConfig) {
 	slices.SortFunc(configs, func(a, b config) int { return cmp.Compare(a.name, b.name) })
 	for n := range configs {
@@ -101,7 +101,7 @@ func describeAll(req *kmsg.DescribeConfigsRequest, configs []config, named []str
 	return all
 }
 
-// configsOf finds the configs of a resource.
+// configsOf returns the configs of a resource.
 func (f *Front) configsOf(kind kmsg.ConfigResourceType, name string) ([]config, error) {
 	img := f.node.Image()
 	switch kind {
@@ -109,14 +109,14 @@ func (f *Front) configsOf(kind kmsg.ConfigResourceType, name string) ([]config, 
 		topic, err := f.topicNamed(img, name)
 		if err != nil {
 			if wrong := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(wrong, controller.ErrInvalidTopicName) {
-				err = wrong // not a topic that might come to be
+				err = wrong // no topic can have this name
 			}
 			return nil, err
 		}
 		return f.topicConfigs(topic.Configs), nil
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if name == "" {
-			return nil, faultf(invalidRequest, "a group's name is empty")
+			return nil, faultf(invalidRequest, "group id is empty")
 		}
 		group, ok := img.Group(name)
 		if !ok {
@@ -136,27 +136,27 @@ func (f *Front) configsOf(kind kmsg.ConfigResourceType, name string) ([]config, 
 	}
 }
 
-// checkBroker accepts this node's own id.
+// checkBroker returns an error unless name is this node's id.
 func (f *Front) checkBroker(name string) error {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
 	case err != nil:
-		return faultf(invalidRequest, "%.100q is no node id", name)
+		return faultf(invalidRequest, "invalid node id %.100q", name)
 	case int32(id) != int32(f.node.ID()):
-		return faultf(invalidRequest, "this is node %d and answers for itself alone; ask node %d for its settings", f.node.ID(), id)
+		return faultf(invalidRequest, "node %d serves only its own configs; send the request to node %d", f.node.ID(), id)
 	}
 	return nil
 }
 
-// unknownResource says why there are no configs of this kind.
+// unknownResource returns the error for an unsupported config resource type.
 func unknownResource(kind kmsg.ConfigResourceType) error {
 	switch kind {
 	case kmsg.ConfigResourceTypeBrokerLogger:
-		return faultf(invalidRequest, "a node has one level of logging, which is given at its start (log.level); loggers have none of their own")
+		return faultf(invalidRequest, "broker logger configs are not supported; a node has one log level, set at startup (log.level)")
 	case kmsg.ConfigResourceTypeClientMetrics:
-		return faultf(invalidRequest, "clients' metrics are not collected here, so there is nothing to configure about them")
+		return faultf(invalidRequest, "client metrics configs are not supported")
 	default:
-		return faultf(invalidRequest, "there is no kind %d of configured resources", kind)
+		return faultf(invalidRequest, "unknown config resource type %d", kind)
 	}
 }
 

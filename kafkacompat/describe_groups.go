@@ -9,15 +9,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// DescribeGroups, v0-v6: groups with their members.
+// DescribeGroups, v0-v6: groups and their members.
 //
-// v3 authorised operations; v4 instance ids; v5 flexible; v6 GROUP_ID_NOT_FOUND with a sentence, where before a group that
-// does not exist is a dead one. v1, v2 throttle times only. Protocol and metadata are shown while a group is stable.
+// v3 authorized operations; v4 instance ids; v5 flexible; v6 GROUP_ID_NOT_FOUND with an error message, where older
+// versions report an unknown group as Dead. v1 and v2 change only throttling. Protocol and metadata are returned while
+// the group is stable.
 //
-// RocketMQ's members are shown with what they read, and those that consume in order with the partitions that they have locked: it is they
-// who share out. A group that has no others is a stable one without a protocol type, which Kafka's tools take for a consumer group.
+// RocketMQ members are listed with their subscriptions. They assign partitions on the client side, so only orderly
+// consumers show partitions: those that they have locked. A group with only RocketMQ members is Stable and has no
+// protocol type, which Kafka's tools treat as a consumer group.
 
-// groupOperations is what may be done with a group: everything, while nobody is told apart. READ, DELETE, DESCRIBE,
+// groupOperations is the set of authorized group operations when authorization is disabled: READ, DELETE, DESCRIBE,
 // DESCRIBE_CONFIGS and ALTER_CONFIGS.
 const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
@@ -39,7 +41,7 @@ func (f *Front) describeGroup(name string, req *kmsg.DescribeGroupsRequest) kmsg
 	if err == nil {
 		d, err = host.Describe(name)
 	}
-	why := "Group " + name + " not found." // Kafka's own words: its tools show them, and ask by ConsumerGroupDescribe then
+	why := "Group " + name + " not found." // Kafka's wording: its tools print it, then try ConsumerGroupDescribe
 	if err == nil && (d.Consumer || d.Share) {
 		err, why = group.ErrUnknownGroup, "Group "+name+" is not a classic group."
 	}

@@ -9,12 +9,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// DescribeLogDirs, v0-v5: where this node keeps its partitions, and how much they take (KIP-113).
+// DescribeLogDirs, v0-v5 (KIP-113): this node's log directory and the size of each local partition.
 //
-// v2 flexible; v3 a top-level error; v4 total and usable bytes of the disk (KIP-827); v5 cordoned directories (KIP-1066).
+// v2 flexible; v3 a top-level error; v4 total and usable bytes of the disk (KIP-827); v5 cordoned directories
+// (KIP-1066).
 //
-// A node has one data directory. A partition's size is what its kept records take in its shard's log; the log's files
-// themselves hold the records of many partitions, and records that are no longer kept for a while.
+// A node has one data directory. A partition's size is the size of its retained records in the shard's log. The log
+// files hold the records of many partitions and, for a while, deleted records.
 
 func (f *Front) describeLogDirs(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeLogDirsRequest)
@@ -34,7 +35,7 @@ func (f *Front) describeLogDirs(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-// askedSizes says which partitions are asked for. What does not exist is left out, as Kafka does.
+// requestedPartitions returns the requested partitions by topic. Unknown ones are omitted, as in Kafka.
 func (f *Front) askedSizes(img *image.Image, req *kmsg.DescribeLogDirsRequest) map[*image.Topic][]bool {
 	asked := map[*image.Topic][]bool{}
 	for i := range req.Topics {
@@ -54,7 +55,7 @@ func (f *Front) askedSizes(img *image.Image, req *kmsg.DescribeLogDirsRequest) m
 	return asked
 }
 
-// addSizes adds the partitions of a topic that are wanted (nil: all) and lie here.
+// addSizes adds a topic's wanted partitions (nil: all) that have a replica on this node.
 func (f *Front) addSizes(dir *kmsg.DescribeLogDirsResponseDir, topic *image.Topic, wanted []bool) {
 	name, ok := topic.KafkaName()
 	if !ok {
@@ -84,11 +85,11 @@ func (f *Front) addSizes(dir *kmsg.DescribeLogDirsResponseDir, topic *image.Topi
 	}
 }
 
-// addCompaction tells duolog's own command line how far a partition is compacted here.
+// addCompaction adds the partition's local compaction progress as a tagged field, for the duolog CLI.
 func addCompaction(p *kmsg.DescribeLogDirsResponseDirTopicPartition, store *rocketcore.Store, q message.Queue) {
 	c, err := store.Compaction(q)
 	if err != nil {
-		return // it is being deleted
+		return // the partition is being deleted
 	}
 	(&kafka.Compaction{Until: int64(c.Until), Written: c.Written, Left: c.Left, Dirty: c.Dirty, Last: c.Last, Failed: c.Failed}).AddTo(&p.UnknownTags)
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// DescribeProducers, v0: the idempotent producers that partitions led here know, and where their open transactions begin (KIP-664).
+// DescribeProducers, v0 (KIP-664): the idempotent producers of partitions that this node leads, with the start offsets
+// of their open transactions.
 
 func (f *Front) describeProducers(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeProducersRequest)
@@ -35,7 +36,7 @@ func (f *Front) describeProducers(r *kafka.Request) kafka.Reply {
 					p, err = f.partitionOf(img, topic, number)
 				}
 				if err == nil && asked[p.store][p.queue] != nil {
-					err = faultf(invalidRequest, "partition %d stands twice in the request", number)
+					err = faultf(invalidRequest, "duplicate partition %d in request", number)
 				}
 				if err != nil {
 					part.ErrorCode, part.ErrorMessage = codeOf(err), sentence(err)
@@ -54,7 +55,7 @@ func (f *Front) describeProducers(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// fillProducers looks at a shard's producers once, for all partitions that are asked for.
+// fillProducers scans a shard's producers once for all requested partitions.
 func fillProducers(store *rocketcore.Store, parts map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition) {
 	queues := make([]message.Queue, 0, len(parts))
 	for q := range parts {

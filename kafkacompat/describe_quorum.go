@@ -9,26 +9,26 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DescribeQuorum, v0-v2: the metadata quorum, under the names of Kafka's (KIP-595, KIP-836).
+// DescribeQuorum, v0-v2: the metadata quorum, described in KRaft's terms (KIP-595, KIP-836).
 //
-// v1 times of the last fetch; v2 directory ids, addresses and sentences (KIP-853). Offsets are indexes of the metadata log,
-// the end being one behind the last. Addresses are those of the listener by which the client came in.
+// v1 last fetch times; v2 directory ids, addresses and error messages (KIP-853). Offsets are indexes of the metadata
+// log; the end offset is the last index plus one. Addresses are those of the listener that the client connected to.
 
 const metadataTopic = "__cluster_metadata"
 
-// Quorum is the metadata quorum, as a node knows it.
+// Quorum is one node's view of the metadata quorum.
 type Quorum struct {
-	Leader        image.NodeID // image.NoNode: none is known
+	Leader        image.NodeID // image.NoNode if unknown
 	Epoch         int32
-	HighWatermark int64 // one behind the last entry that is committed
+	HighWatermark int64 // last committed index plus one
 	Voters        []QuorumMember
 	Observers     []QuorumMember
 }
 
-// QuorumMember is a node of the metadata quorum, as its leader sees it. Times are in ms, -1 is not known.
+// QuorumMember is the leader's view of a metadata quorum member. Times are in ms; -1 means unknown.
 type QuorumMember struct {
 	Node         image.NodeID
-	LogEnd       int64 // one behind its last entry
+	LogEnd       int64 // last index plus one
 	LastFetch    int64
 	LastCaughtUp int64
 }
@@ -63,8 +63,8 @@ func quorumPartition(img *image.Image, q *Quorum, topic string, number int32) km
 	case topic != metadataTopic || number != 0:
 		err = faultf(unknownTopicOrPartition, "the metadata quorum is partition 0 of %s", metadataTopic)
 	case q.Leader == image.NoNode:
-		err = faultf(notLeaderOrFollower, "the metadata quorum has no leader that is known here")
-		out.CurrentVoters = quorumStates(img, q.Voters) // for who wants to know which of them are missing
+		err = faultf(notLeaderOrFollower, "this node knows no leader of the metadata quorum")
+		out.CurrentVoters = quorumStates(img, q.Voters) // lets operators see which voters are missing
 	default:
 		out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(q.Leader), q.Epoch, q.HighWatermark
 		out.CurrentVoters, out.Observers = quorumStates(img, q.Voters), quorumStates(img, q.Observers)
@@ -90,7 +90,7 @@ func quorumNode(img *image.Image, id image.NodeID, listener string) kmsg.Describ
 	out := kmsg.DescribeQuorumResponseNode{NodeID: int32(id), Listeners: []kmsg.DescribeQuorumResponseNodeListener{}}
 	if n, ok := img.Node(id); ok {
 		for _, a := range n.Listeners {
-			// A controller has none for clients, and is told by where other nodes reach it.
+			// A controller-only node has no client listener, so report its inter-node address.
 			if a.Name == listener || n.Role == image.ControllerRole && a.Protocol == "CONTROLLER" {
 				out.Listeners = append(out.Listeners, kmsg.DescribeQuorumResponseNodeListener{Name: a.Name, Host: a.Host, Port: uint16(a.Port)})
 			}

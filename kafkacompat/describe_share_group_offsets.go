@@ -12,10 +12,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// DescribeShareGroupOffsets, v0-v1 (KIP-932): how far share groups have come.
+// DescribeShareGroupOffsets, v0-v1 (KIP-932): the start offsets of share groups.
 //
-// v1 lag (KIP-1226). The start offset is that of the first record that is not settled. The lag counts all records from there, as RocketMQ's tools and
-// the metrics do. A partition of which the group has committed nothing has the offset -1, which is no error.
+// v1 lag (KIP-1226). The start offset is that of the first unacknowledged record. The lag counts all records from
+// there, as RocketMQ's tools and the metrics do. A partition without a committed offset has offset -1, which is not an
+// error.
 
 func (f *Front) describeShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeShareGroupOffsetsRequest)
@@ -84,7 +85,7 @@ func (f *Front) sharedTopic(
 	return out
 }
 
-// sharedOffset tells of a partition. The lag is known where this node has a replica of it.
+// describeShareOffset describes one partition. The lag is known only if this node has a replica of it.
 func (f *Front) sharedOffset(img *image.Image, group string, had *group.Progress) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
 	p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 	p.Partition, p.StartOffset, p.Lag = had.Queue.Number, int64(had.Offset), -1
@@ -105,7 +106,7 @@ func (f *Front) sharedOffset(img *image.Image, group string, had *group.Progress
 		return p
 	}
 	if lent, ok := store.LentQueue(group, had.Queue); ok && had.Metadata == rocketcore.LentMetadata {
-		p.StartOffset = max(p.StartOffset, int64(lent.Settled)) // the committed offset follows within a second
+		p.StartOffset = max(p.StartOffset, int64(lent.Settled)) // the committed offset catches up within a second
 	}
 	p.StartOffset = max(p.StartOffset, int64(b.Start))
 	p.Lag = max(int64(b.End)-p.StartOffset, 0)

@@ -12,12 +12,13 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DescribeTopicPartitions, v0: topics by name with their partitions, in pages (KIP-966). No topics named means all.
+// DescribeTopicPartitions, v0 (KIP-966): topics and their partitions, ordered by name and paginated. An empty topic
+// list means all topics.
 //
-// A page ends after the partitions that the request allows, 2000 at most; its cursor names the topic and partition at which
-// the next one begins. A topic that went in between is passed over.
+// A page holds as many partitions as the request allows, at most 2000. Its cursor names the first topic and partition
+// of the next page. A topic that was deleted between pages is skipped.
 
-// maxPagePartitions bounds a page (max.request.partition.size.limit).
+// maxPagePartitions limits the size of a page (max.request.partition.size.limit).
 const maxPagePartitions = 2000
 
 func (f *Front) describeTopicPartitions(r *kafka.Request) kafka.Reply {
@@ -53,7 +54,8 @@ func (f *Front) describeTopicPartitions(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// namesToDescribe are the names that were asked for, in order and once each; all that Kafka clients know if none were.
+// namesToDescribe returns the requested topic names, sorted and deduplicated, or all Kafka topic names if the request
+// has none.
 func namesToDescribe(img *image.Image, req *kmsg.DescribeTopicPartitionsRequest) []string {
 	var names []string
 	for i := range req.Topics {
@@ -75,25 +77,26 @@ func checkCursor(req *kmsg.DescribeTopicPartitionsRequest) error {
 		return nil
 	}
 	if req.Cursor.Partition < 0 {
-		return faultf(invalidRequest, "the cursor names partition %d", req.Cursor.Partition)
+		return faultf(invalidRequest, "invalid cursor partition %d", req.Cursor.Partition)
 	}
 	isCursor := func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == req.Cursor.Topic }
 	if len(req.Topics) > 0 && !slices.ContainsFunc(req.Topics, isCursor) {
-		return faultf(invalidRequest, "the cursor names topic %.100q, which is not among those that are asked for", req.Cursor.Topic)
+		return faultf(invalidRequest, "cursor topic %.100q is not among the requested topics", req.Cursor.Topic)
 	}
 	return nil
 }
 
-// page is an answer under way.
+// page builds one response.
 type page struct {
 	front *Front
 	img   *image.Image
 	build metadataBuilder
-	room  int // partitions that still fit
+	room  int // partitions that still fit in the page
 	resp  *kmsg.DescribeTopicPartitionsResponse
 }
 
-// add adds a topic's partitions from one number on. It reports that the page is full; the cursor is set then.
+// add appends a topic's partitions, starting at from. It reports whether the page is full, in which case it has set the
+// cursor.
 func (p *page) add(name string, from int32) (full bool) {
 	topic, err := p.front.topicNamed(p.img, name)
 	if err != nil {
@@ -126,7 +129,7 @@ func (p *page) next(name string, partition int32) {
 	p.resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: partition}
 }
 
-// partition says of a partition what Metadata says. Replicas outside of the in-sync set are never eligible to lead.
+// partition describes a partition as Metadata does. Replicas outside the ISR are never eligible leaders.
 func (p *page) partition(number int32, home image.Placement) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	var m kmsg.MetadataResponseTopicPartition
 	p.build.partition(&m, number, home)

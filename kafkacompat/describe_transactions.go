@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// DescribeTransactions, v0: transactional ids that this node coordinates, with what their transactions have (KIP-664).
+// DescribeTransactions, v0 (KIP-664): the state and partitions of transactional ids that this node coordinates.
 
 func (f *Front) describeTransactions(r *kafka.Request) kafka.Reply {
 	ids := r.Body.(*kmsg.DescribeTransactionsRequest).TransactionalIDs
@@ -40,7 +40,7 @@ func (f *Front) describeTransaction(id string) kmsg.DescribeTransactionsResponse
 	return out
 }
 
-// topicsOf lists the partitions that a transaction has. Instead of its groups it has the partitions of __consumer_offsets that show them.
+// topicsOf lists a transaction's partitions. Each group appears as its partition of __consumer_offsets.
 func topicsOf(img *image.Image, members []txn.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
 	places, seen := map[string]int{}, map[string]map[int32]bool{}
 	for _, m := range members {

@@ -9,15 +9,15 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// ElectLeaders, v0-v2: asks for an election, of the preferred replica or, from v1 on, of any (KIP-460).
+// ElectLeaders, v0-v2 (KIP-460): requests a preferred or, since v1, an unclean leader election.
 //
-// v1 the kind of election, an error for all; v2 flexible. No topics (null) means all partitions, of which only those are
-// answered that need an election.
+// v1 election type and top-level error; v2 flexible. A null topic list means all partitions; the response then lists
+// only those that need an election.
 //
-// A shard's replicas elect their leader by themselves and at once, for all its partitions, so that there is never an
-// election to be made by hand: a partition has a leader, or no majority of its shard's replicas is there.
+// A shard's replicas elect the leader of all its partitions automatically, so a manual election is never performed:
+// either a partition has a leader, or its shard has lost its majority.
 
-// The kinds of elections.
+// Election types.
 const (
 	electPreferred = 0
 	electUnclean   = 1
@@ -69,7 +69,7 @@ func addElections(resp *kmsg.ElectLeadersResponse, name string, parts []kmsg.Ele
 	}
 }
 
-// electionsNeeded answers for the partitions of a topic that need an election.
+// electionsNeeded returns the results for a topic's partitions that need an election.
 func electionsNeeded(img *image.Image, topic *image.Topic, kind int8) (parts []kmsg.ElectLeadersResponseTopicPartition) {
 	for number := range topic.Queues {
 		if why := electionOf(img, topic, int32(number), kind); codeOf(why) != electionNotNeeded {
@@ -79,11 +79,11 @@ func electionsNeeded(img *image.Image, topic *image.Topic, kind int8) (parts []k
 	return parts
 }
 
-// electionOf says why there is no election.
+// electionError returns the reason why no election is performed for a partition.
 func electionOf(img *image.Image, topic *image.Topic, number int32, kind int8) error {
 	name, _ := topic.KafkaName()
 	if number < 0 || int(number) >= len(topic.Queues) {
-		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, there is no number %d", name, len(topic.Queues), number)
+		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), number)
 	}
 	shard, ok := img.Shard(topic.Queues[number].Shard)
 	if !ok || len(shard.Replicas) == 0 {
@@ -94,9 +94,8 @@ func electionOf(img *image.Image, topic *image.Topic, number int32, kind int8) e
 	case ok && !leader.Fenced && (kind == electUnclean || shard.Leader == shard.Replicas[0].Node):
 		return faultf(electionNotNeeded, "partition %d of %q is led by node %d", number, name, shard.Leader)
 	case kind == electUnclean:
-		return faultf(eligibleLeadersNotAvailable, "partition %d of %q: no majority of its shard's replicas is there to elect a leader", number, name)
+		return faultf(eligibleLeadersNotAvailable, "partition %d of %q: cannot elect a leader without a majority of the shard's replicas", number, name)
 	default:
-		return faultf(preferredLeaderNotAvailable, "partition %d of %q: the replicas of its shard elect their leader by themselves, "+
-			"it can't be moved to node %d", number, name, shard.Replicas[0].Node)
+		return faultf(preferredLeaderNotAvailable, "partition %d of %q: shard leaders are elected automatically; cannot move leadership to node %d", number, name, shard.Replicas[0].Node)
 	}
 }

@@ -9,10 +9,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// EndTxn, v0-v5: commits or aborts a producer's transaction. The decision holds when it is answered; partitions and groups hear of it then.
+// EndTxn, v0-v5: commits or aborts a producer's transaction. The decision is durable when the response is sent; markers
+// are then written to partitions and groups.
 //
-// v2 PRODUCER_FENCED; v3 flexible; v4 TRANSACTION_ABORTABLE; v5 gives the producer id and epoch for the next transaction, and a
-// transaction into which nothing was written can be aborted (version 2 of transactions, KIP-890). v1 throttle times only.
+// v2 PRODUCER_FENCED; v3 flexible; v4 TRANSACTION_ABORTABLE; v5 returns the producer id and epoch for the next
+// transaction, and allows aborting an empty transaction (transaction version 2, KIP-890). v1 changes only throttling.
 
 func (f *Front) endTxn(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.EndTxnRequest)

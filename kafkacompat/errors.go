@@ -18,7 +18,7 @@ import (
 // Code is a Kafka error code (org.apache.kafka.common.protocol.Errors).
 type Code = int16
 
-// The codes that this front answers with.
+// The error codes that this front returns.
 const (
 	none                        Code = 0
 	offsetOutOfRange            Code = 1
@@ -121,7 +121,7 @@ const (
 	shareSessionLimitReached    Code = 133
 )
 
-// fault is an error that is born in this front: a code and a sentence.
+// fault is an error that originates in this front: a Kafka error code and a message.
 type fault struct {
 	code Code
 	text string
@@ -133,7 +133,7 @@ func faultf(code Code, format string, args ...any) error {
 	return &fault{code, fmt.Sprintf(format, args...)}
 }
 
-// errorCodes maps the core's and the controller's errors. The first match counts.
+// errorCodes maps engine and controller errors to Kafka error codes. The first match wins.
 var errorCodes = []struct {
 	err  error
 	code Code
@@ -195,7 +195,8 @@ var errorCodes = []struct {
 
 	{rocketcore.ErrNoMajority, notEnoughReplicas},
 	{rocketcore.ErrMajorityLost, notEnoughReplicasAfter},
-	// The topic exists, or we would not have come so far: old clients take 3 for final while a partition moves (kafka.md I-58).
+	// The topic is known to exist at this point. Old clients treat UNKNOWN_TOPIC_OR_PARTITION as fatal while a
+	// partition moves (kafka.md I-58).
 	{rocketcore.ErrUnknownQueue, notLeaderOrFollower},
 	{rocketcore.ErrNotLeader, notLeaderOrFollower},
 	{rocketcore.ErrClosed, notLeaderOrFollower},
@@ -248,10 +249,10 @@ var errorCodes = []struct {
 	{context.Canceled, requestTimedOut},
 }
 
-// codeOf is the one place where errors become Kafka's codes.
+// codeOf maps an error to its Kafka error code. All errors go through it.
 //
-// What it does not know becomes KAFKA_STORAGE_ERROR, which clients try again after a look at the metadata: on
-// UNKNOWN_SERVER_ERROR Streams, Connect and Flink stop for good (kafka.md I-23).
+// An unknown error becomes KAFKA_STORAGE_ERROR, which clients retry after refreshing metadata. UNKNOWN_SERVER_ERROR
+// would stop Streams, Connect and Flink permanently (kafka.md I-23).
 func codeOf(err error) Code {
 	if err == nil {
 		return none
@@ -267,8 +268,8 @@ func codeOf(err error) Code {
 	return storageError
 }
 
-// readCode is codeOf for answers about reading. REQUEST_TIMED_OUT and NOT_ENOUGH_REPLICAS are not among the errors that consumers know
-// there (kafka.md I-22); NOT_LEADER_OR_FOLLOWER makes them ask again.
+// readCode is codeOf for read responses. Consumers do not expect REQUEST_TIMED_OUT or NOT_ENOUGH_REPLICAS there
+// (kafka.md I-22); NOT_LEADER_OR_FOLLOWER makes them retry.
 func readCode(err error) Code {
 	switch code := codeOf(err); code {
 	case requestTimedOut, notEnoughReplicas, notEnoughReplicasAfter:
@@ -278,14 +279,14 @@ func readCode(err error) Code {
 	}
 }
 
-// The first versions of Produce and Fetch whose clients know KAFKA_STORAGE_ERROR (KIP-112).
+// The first Produce and Fetch versions that support KAFKA_STORAGE_ERROR (KIP-112).
 const (
 	storageErrorInProduce = 4
 	storageErrorInFetch   = 6
 )
 
-// knownTo gives old clients a code that they know. KAFKA_STORAGE_ERROR would be an unknown one to them, which they take for final;
-// NOT_LEADER_OR_FOLLOWER makes them look for the leader and try again, as the other does with newer clients.
+// codeForVersion maps KAFKA_STORAGE_ERROR to NOT_LEADER_OR_FOLLOWER for old clients, which treat unknown codes as
+// fatal. Both codes make a client find the leader and retry.
 func knownTo(version, since int16, code Code) Code {
 	if code == storageError && version < since {
 		return notLeaderOrFollower
@@ -293,8 +294,8 @@ func knownTo(version, since int16, code Code) Code {
 	return code
 }
 
-// coordinatorCode is codeOf for answers of a group's coordinator. What befalls its shard makes clients look for it again;
-// of other codes many think that they are final (GroupMetadataManager.appendGroupMetadataErrorToResponseError).
+// coordinatorCode is codeOf for coordinator responses. Shard errors map to codes that make clients find the coordinator
+// again; many clients treat other codes as fatal (GroupMetadataManager.appendGroupMetadataErrorToResponseError).
 func coordinatorCode(err error) Code {
 	switch code := codeOf(err); code {
 	case requestTimedOut, notEnoughReplicas, notEnoughReplicasAfter:
@@ -306,7 +307,7 @@ func coordinatorCode(err error) Code {
 	}
 }
 
-// sentence is what an answer's error_message says, nil for success.
+// errorMessage returns the error_message field of a response, or nil on success.
 func sentence(err error) *string {
 	if err == nil {
 		return nil

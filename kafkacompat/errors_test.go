@@ -47,7 +47,7 @@ func TestCodeOf(t *testing.T) {
 	}
 }
 
-// Every code that is never retried must not be the fate of an error that may pass.
+// A transient error must never map to a non-retriable code.
 func TestCodesOfPassingErrorsAreRetriable(t *testing.T) {
 	retriable := map[Code]bool{notLeaderOrFollower: true, requestTimedOut: true, storageError: true, coordinatorNotAvailable: true, leaderNotAvailable: true}
 	for _, err := range []error{

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Requests about logins, permissions and quotas, which are not there, have the answers that Apache Kafka gives where they
-// are not set up, in every version.
+// With SASL, ACLs and quotas unconfigured, their requests get the same responses as from Apache Kafka, in every
+// version.
 func TestWhatIsNotSetUpIsRefused(t *testing.T) {
 	const noPermission = "permissions are off (authorizer.class.name): whoever may connect may do everything"
 	d := openNode(t, Options{})
@@ -41,7 +41,7 @@ func TestWhatIsNotSetUpIsRefused(t *testing.T) {
 	for name, tc := range map[string]struct {
 		request kmsg.Request
 		code    Code
-		text    string // in the sentence; "" if there is none
+		text    string // substring of the error message; "" if there is none
 		outcome func(kmsg.Response) (Code, *string)
 	}{
 		"permissions": {kmsg.NewPtrDescribeACLsRequest(), securityDisabled, noPermission, func(r kmsg.Response) (Code, *string) {
@@ -99,7 +99,7 @@ func TestWhatIsNotSetUpIsRefused(t *testing.T) {
 	}
 }
 
-// TestAdministratorWithoutPermissions: what franz-go's administrator makes of it.
+// TestAdminClientWithAuthorizationDisabled checks how franz-go's admin client handles SECURITY_DISABLED.
 func TestAdministratorWithoutPermissions(t *testing.T) {
 	d := openNode(t, Options{})
 	admin := kadm.NewClient(franz(t, d))
@@ -109,7 +109,7 @@ func TestAdministratorWithoutPermissions(t *testing.T) {
 	}
 }
 
-// franz-go asks for KIP-848 where it is told to, and is content with the classic protocol.
+// franz-go tries KIP-848 when configured to, and falls back to the classic protocol.
 func TestFranzWithoutServerSideBalancer(t *testing.T) {
 	d := openGroupNode(t, Options{Groups: quickGroups()})
 	d.loaded()

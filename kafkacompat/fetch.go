@@ -16,88 +16,90 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Fetch, v0-v18: what is committed in the asked partitions, from the asked offsets on.
+// Fetch, v0-v18: returns committed records of the requested partitions, starting at the requested offsets.
 //
-// v1 throttle time; v2 message sets of format 1, before that of format 0 (fetch_old.go); v3 a limit for the whole answer; v4
-// record batches, isolation level; v5 log start offset; v7 sessions; v9 current leader epoch; v10 zstd; v11 rack; v12 flexible, last
-// fetched epoch; v13 topic ids; v15 replica state as a tag; v16 addresses of leaders (KIP-951); v17, v18 replicas only.
+// v1 throttle time; v2 message sets of format 1 instead of format 0 (fetch_old.go); v3 a size limit for the whole
+// response; v4 record batches, isolation level; v5 log start offset; v7 sessions; v9 current leader epoch; v10 zstd;
+// v11 rack; v12 flexible, last fetched epoch; v13 topic ids; v15 replica state as a tag; v16 leader addresses
+// (KIP-951); v17, v18 replicas only.
 //
-// A fetch of a session (KIP-227, package fetchsession) reads all partitions of the session and is answered with those that
-// changed. Partitions are read in the order of the request, or of the session. The first batch found is returned whole
-// whatever the limits say, so that a client always gets on; an offset inside of a batch gets that whole batch. Below MinBytes
-// the answer waits, see fetch_wait.go.
+// An incremental fetch (KIP-227, package fetchsession) reads all partitions of its session and returns those that
+// changed. Partitions are read in request or session order. The first batch is returned whole regardless of the limits,
+// so that a client always makes progress; an offset inside a batch returns the whole batch. With less than MinBytes
+// available the request waits; see fetch_wait.go.
 
-// fetch is one request being answered. It is taken from Front.fetches and goes back there when its answer has left.
+// fetch is the state of one Fetch request. It comes from the Front.fetches pool and returns there after the response is
+// written.
 type fetch struct {
-	throttled int32 // ms that the client is to wait for, by its quotas
+	throttled int32 // quota throttle time in ms
 	front     *Front
 	version   int16
 	listener  string
-	rack      string // of the consumer; "" if it does not say
+	rack      string // the consumer's rack; "" if not given
 	maxBytes  int
 	minBytes  int
-	until     time.Time // the answer must leave then
+	until     time.Time // response deadline
 	waited    time.Duration
 	isolation rocketcore.Isolation
-	wants     Filter // nil: every record
+	wants     Filter // nil: no filter
 
-	rights *rights // what the client may read; nil: everything
+	rights *rights // authorizes reads; nil: allow all
 
-	session *fetchsession.Session // nil if it has none
-	epoch   int32                 // of the session
-	full    bool                  // all partitions are answered
+	session *fetchsession.Session // nil for a sessionless fetch
+	epoch   int32                 // session epoch
+	full    bool                  // the response lists all partitions
 
-	parts    []fetching // in the order in which they are read
-	bytes    int        // of the batches found
-	urgent   bool       // a partition has something to tell at once
-	answered bool       // it has run to its end
-	reserved int64      // bytes taken from Front.fetchMemory
+	parts    []fetching // in read order
+	bytes    int        // total size of the batches read
+	urgent   bool       // a partition requires an immediate response
+	answered bool       // the fetch ran to completion
+	reserved int64      // bytes reserved from Front.fetchMemory
 	hints    leaderHints
-	notify   notify.Signal // partitions with new records
+	notify   notify.Signal // signals partitions with new records
 
-	// What the answer is put together from. It stays when the fetch ends, for the next one, and so do parts and notify.
+	// Buffers for encoding the response. They are reused by the next fetch, as are parts and notify.
 	cuts   []cut
 	pieces net.Buffers
 }
 
-// fetching is one partition of a fetch.
+// fetchPartition is one partition of a fetch.
 type fetching struct {
 	member *fetchsession.Member // nil without a session
-	name   string               // of the topic, or its id from version 13 on
+	name   string               // topic name; id is used since version 13
 	id     image.UUID
-	known  string // the name of the topic with that id, as the session remembers it
-	told   Code   // the error that the session has told, unless the client has asked anew since
+	known  string // the topic name that the session recorded for id
+	told   Code   // the error that the session last reported, unless the client has requested the partition again
 
 	place  partition
 	number int32
 	from   message.Offset
-	epoch  int32 // of the leader, as the client knows it; -1 = not
-	last   int32 // leader epoch of the last batch that the client has; -1 = it does not say
+	epoch  int32 // the client's current leader epoch; -1 if unknown
+	last   int32 // leader epoch of the client's last batch; -1 if not given
 	max    int
 
 	err        error
 	found      rocketcore.ReadResult
-	old        []byte         // the batches as message sets, for versions below 4
-	start, end message.Offset // the queue's bounds; -1 with an error
-	stable     message.Offset // its last stable offset
+	old        []byte         // the batches down-converted to message sets, for versions below 4
+	start, end message.Offset // the queue's bounds; -1 on error
+	stable     message.Offset // last stable offset
 	diverged   *divergence
-	leader     int32 // for a client that came to the wrong node; -1 = not said
+	leader     int32 // leader hint for a client that reached the wrong node; -1 if none
 	leadEpoch  int32
-	preferred  int32 // node where the client shall read on, see fetch_follower.go; -1 = this one
+	preferred  int32 // preferred read replica (fetch_follower.go); -1 for this node
 
-	records, bytes int // in what was found
+	records, bytes int // totals of found
 
-	silent bool // the answer leaves it out
+	silent bool // omitted from the response
 
-	// While the fetch waits.
+	// State of a waiting fetch.
 	watch   rocketcore.Watch
-	watched bool           // watch was set
-	seen    message.Offset // what lies behind it is new
-	stored  int64          // the queue's bytes when it was read first
-	gained  int64          // since
+	watched bool           // watch is registered
+	seen    message.Offset // records from this offset on are new
+	stored  int64          // the queue's size in bytes at the first read
+	gained  int64          // bytes appended since the first read
 }
 
-// divergence says up to where a client's log and ours are one (KIP-595).
+// divergence is the epoch and end offset up to which the client's log matches this one (KIP-595).
 type divergence struct {
 	epoch int32
 	end   message.Offset
@@ -107,7 +109,7 @@ func (f *Front) fetch(r *kafka.Request) kafka.Reply {
 	rights := f.rightsOf(r.Conn)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		req := r.Body.(*kmsg.FetchRequest)
-		r.Body = nil // what was asked is copied out of it; it is larger, and the fetch may wait long
+		r.Body = nil // the fetch copies the fields it needs; the request is larger, and the wait may be long
 		x, err := f.newFetch(r, req)
 		if err != nil {
 			resp := kmsg.NewPtrFetchResponse()
@@ -126,7 +128,7 @@ func (f *Front) fetch(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// delivered counts what the answer brings its client.
+// delivered records the response's records and bytes in the statistics.
 func (x *fetch) delivered() {
 	for i := range x.parts {
 		p := &x.parts[i]
@@ -146,7 +148,7 @@ func count(batches []rocketcore.Found) (records, bytes int) {
 	return records, bytes
 }
 
-// newFetch takes a request in, and brings its session up to date if it has one.
+// newFetch builds a fetch from a request and updates its session, if any.
 func (f *Front) newFetch(r *kafka.Request, req *kmsg.FetchRequest) (*fetch, error) {
 	x := f.fetches.Get().(*fetch)
 	wait := min(time.Duration(req.MaxWaitMillis)*time.Millisecond, f.options().MaxFetchWait)
@@ -156,7 +158,7 @@ func (f *Front) newFetch(r *kafka.Request, req *kmsg.FetchRequest) (*fetch, erro
 		until: r.Received.Add(wait), isolation: isolationOf(req.IsolationLevel), full: true, parts: x.parts[:0], notify: x.notify,
 		cuts: x.cuts, pieces: x.pieces,
 	}
-	if req.Version >= batchesSince { // older clients would never get on where they get nothing
+	if req.Version >= batchesSince { // older clients cannot advance past filtered records
 		var err error
 		if x.wants, err = f.filterOf(f.node.Image(), r.ClientID); err != nil {
 			x.Release()
@@ -178,7 +180,7 @@ func (f *Front) newFetch(r *kafka.Request, req *kmsg.FetchRequest) (*fetch, erro
 	return x, nil
 }
 
-// isolationOf is what a request's isolation level means.
+// isolationOf converts a request's isolation level.
 func isolationOf(level int8) rocketcore.Isolation {
 	if level == 1 {
 		return rocketcore.ReadCommitted
@@ -186,7 +188,7 @@ func isolationOf(level int8) rocketcore.Isolation {
 	return rocketcore.ReadUncommitted
 }
 
-// takeTopics copies what was asked out of the request.
+// takeTopics copies the requested partitions out of the request.
 func (x *fetch) takeTopics(req *kmsg.FetchRequest) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -200,7 +202,7 @@ func (x *fetch) takeTopics(req *kmsg.FetchRequest) {
 	}
 }
 
-// pass reads every partition once, from the start. What an earlier pass found is dropped.
+// pass reads every partition once, discarding the results of an earlier pass.
 func (x *fetch) pass(ctx context.Context) {
 	x.drop()
 	x.bytes, x.urgent = 0, false
@@ -230,15 +232,15 @@ func (x *fetch) pass(ctx context.Context) {
 
 func (p *fetching) sameTopic(other *fetching) bool { return p.id == other.id && p.name == other.name }
 
-// topicOf finds the topic of a partition. A session remembers which name an id had, and an id that it knew gets other codes than one
-// that nobody ever knew: UNKNOWN_TOPIC_OR_PARTITION once the topic was deleted, INCONSISTENT_TOPIC_ID once it was made again.
+// topicOf resolves a partition's topic. If the session has recorded a name for an id that is now unknown, the error is
+// UNKNOWN_TOPIC_OR_PARTITION for a deleted topic and INCONSISTENT_TOPIC_ID for a recreated one.
 func (x *fetch) topicOf(img *image.Image, p *fetching) (*image.Topic, error) {
 	topic, err := x.front.topicOf(img, p.name, p.id, x.version >= 13)
 	if err == nil || p.known == "" {
 		return topic, err
 	}
 	if now, ok := img.Topic(p.known); ok && p.number >= 0 && int(p.number) < len(now.Queues) {
-		return nil, faultf(inconsistentTopicID, "topic %q has the id %s, not %s any more", p.known, image.FormatUUID(now.ID), image.FormatUUID(p.id))
+		return nil, faultf(inconsistentTopicID, "topic %q has id %s, not %s", p.known, image.FormatUUID(now.ID), image.FormatUUID(p.id))
 	}
 	return nil, faultf(unknownTopicOrPartition, "partition %d of topic %q was deleted", p.number, p.known)
 }
@@ -249,7 +251,7 @@ func (p *fetching) reset(err error) {
 	p.start, p.end, p.stable, p.leader, p.leadEpoch, p.preferred = -1, -1, -1, -1, -1, -1
 }
 
-// fail notes an error and, for a client that came to the wrong node or knows an old leader, who leads now.
+// fail records a partition error and adds a leader hint if the client reached the wrong node or has a stale epoch.
 func (x *fetch) fail(p *fetching) {
 	x.urgent = x.urgent || !p.missing() && p.isNew()
 	if code := readCode(p.err); x.version >= 12 && (code == notLeaderOrFollower || code == fencedLeaderEpoch) {
@@ -257,10 +259,10 @@ func (x *fetch) fail(p *fetching) {
 	}
 }
 
-// zstdSince is the first version of Fetch whose clients know zstd (KIP-110).
+// zstdSince is the first Fetch version that supports zstd (KIP-110).
 const zstdSince = 10
 
-// readPartition finds the partition and reads it within what is left of the limits.
+// readPartition resolves a partition and reads it within the remaining limits.
 func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *image.Topic, p *fetching) (err error) {
 	if p.place, err = x.place(img, topic, p.number); err != nil {
 		return err
@@ -272,7 +274,7 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 		return x.readGroups(ctx, p)
 	}
 	if x.version < zstdSince && topic.Settings(x.front.options().Topics).Compression == message.CodecZstd.String() {
-		return faultf(unsupportedCompression, "topic %q is kept in zstd, which Fetch version %d does not know", p.place.name, x.version)
+		return faultf(unsupportedCompression, "topic %q is stored with zstd compression, which Fetch version %d does not support", p.place.name, x.version)
 	}
 	if p.place.followed {
 		if wait, err := p.await(); wait || err != nil {
@@ -290,7 +292,7 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 	first := x.bytes == 0
 	want := max(min(p.max, x.maxBytes-x.bytes), 0)
 	limit := x.reserve(ctx, want, first)
-	first = first && (limit > 0 || want == 0) // without memory not even one batch; the bounds are still to be told
+	first = first && (limit > 0 || want == 0) // without memory, return only the bounds and no batch
 	got, err := x.front.ahead.read(ctx, aheadKey{p.place.store, p.place.queue, p.from, x.isolation}, limit, first)
 	p.start, p.end, p.stable, p.stored = got.Start, got.End, got.Stable, got.Bytes
 	if err != nil {
@@ -321,7 +323,7 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 	return err
 }
 
-// stamp completes the headers of the batches and returns their bytes.
+// stamp sets the base offset and leader epoch of each batch and returns their total size.
 func (p *fetching) stamp() (bytes int) {
 	for i := range p.found.Batches {
 		b := &p.found.Batches[i]
@@ -332,9 +334,9 @@ func (p *fetching) stamp() (bytes int) {
 	return bytes
 }
 
-// verifiedDivergence compares the client's log with ours, where it says what it has last (v12). Within the newest epoch there is
-// nothing to compare: only its leader wrote it. A client that hears of a difference gives up its place, so this replica makes sure by a
-// barrier that it does not just lack what the others have.
+// verifiedDivergence compares the client's log with this one, using the last fetched epoch (v12). The newest epoch
+// cannot diverge, because only its leader wrote it. A client resets its position on divergence, so this replica first
+// runs a barrier to make sure that it is not merely lagging.
 func (p *fetching) verifiedDivergence(ctx context.Context) (*divergence, error) {
 	if p.last < 0 || p.last == p.place.epoch() {
 		return nil, nil
@@ -350,7 +352,7 @@ func (p *fetching) verifiedDivergence(ctx context.Context) (*divergence, error) 
 
 func (p *fetching) divergence() (*divergence, error) {
 	if newest := p.place.newestEpoch(); p.last > newest {
-		return nil, faultf(offsetOutOfRange, "what the client has last is of leader epoch %d, which is not known here yet; it is %d", p.last, newest)
+		return nil, faultf(offsetOutOfRange, "last fetched epoch %d is newer than the latest known leader epoch %d", p.last, newest)
 	}
 	epoch, end, err := p.place.endOfEpoch(p.last)
 	if err != nil || epoch == p.last && end >= p.from {
@@ -359,8 +361,8 @@ func (p *fetching) divergence() (*divergence, error) {
 	return &divergence{epoch, end}, nil
 }
 
-// reserve takes memory for a read from what all fetches share, at most as much as is asked for. Only a fetch that has
-// found nothing yet waits for it.
+// reserve takes up to want bytes from the memory budget that all fetches share. Only a fetch that has read nothing yet
+// waits for memory.
 func (x *fetch) reserve(ctx context.Context, want int, wait bool) int {
 	if want <= 0 {
 		return 0
@@ -375,7 +377,8 @@ func (x *fetch) reserve(ctx context.Context, want int, wait bool) int {
 	return int(granted)
 }
 
-// unreserve gives back what a read did not need. A first batch above the limit is not charged: it is one per fetch.
+// unreserve returns memory that a read did not use. A first batch above the limit is not charged: there is only one per
+// fetch.
 func (x *fetch) unreserve(bytes int) {
 	if bytes > 0 {
 		x.front.fetchMemory.give(int64(bytes))
@@ -383,7 +386,7 @@ func (x *fetch) unreserve(bytes int) {
 	}
 }
 
-// drop gives the memory of what was read back.
+// drop releases the read results and their memory.
 func (x *fetch) drop() {
 	for i := range x.parts {
 		x.parts[i].found.Release()
@@ -393,7 +396,7 @@ func (x *fetch) drop() {
 	x.reserved = 0
 }
 
-// Release ends the fetch: its answer has left, or never will.
+// Release ends the fetch after its response has been written or abandoned.
 func (x *fetch) Release() {
 	if x.answered {
 		x.readAhead()
@@ -410,5 +413,5 @@ func (x *fetch) Release() {
 	fetches.Put(x)
 }
 
-// keptParts bounds what a fetch that waits for its next use keeps.
+// maxPooledParts limits the slice capacity that a pooled fetch retains.
 const keptParts = 4096

@@ -10,28 +10,29 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A consumer has one fetch under way, and sends the next when it has taken the answer apart. One that works off a backlog would wait for the disk
-// and the checksums each time, so what it will ask for is read meanwhile. Committed records don't change: the next fetch can use them as they are.
+// A consumer has one fetch in flight and sends the next after parsing the response. With a backlog, every fetch would
+// wait for the disk and for checksums, so the next range is read ahead in the meantime. Committed records are
+// immutable, so the next fetch can use the result as is.
 
 const (
-	// aheadFrom is how many bytes of a partition an answer has at least, for more to be read ahead.
+	// readAheadMinBytes is the minimum size of a partition's response that triggers a read-ahead.
 	aheadFrom = 128 << 10
-	// aheadKept is how long what was read ahead waits for its fetch.
+	// readAheadTTL is how long a read-ahead result waits for its fetch.
 	aheadKept = time.Second
 )
 
-// readsAhead holds what was read for fetches that have not come yet.
+// readAheadCache holds the results of reads for fetches that have not arrived yet.
 type readsAhead struct {
-	used, wasted metrics.Counter // reads
-	kept         time.Duration   // aheadKept
+	used, wasted metrics.Counter // counts of reads
+	kept         time.Duration   // readAheadTTL
 	running      sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
-	free  int        // bytes that further reads may ask for
+	mu    sync.Mutex // guards the fields below
+	free  int        // bytes available for further reads
 	reads map[aheadKey]*readAhead
 }
 
-// aheadKey is what a fetch has to ask for.
+// aheadKey identifies the fetch that can use a read-ahead result.
 type aheadKey struct {
 	store     *rocketcore.Store
 	queue     message.Queue
@@ -42,16 +43,17 @@ type aheadKey struct {
 type readAhead struct {
 	limit   int
 	expires *time.Timer
-	done    chan struct{} // found is there; it is empty after an error, which the fetch gets from a read of its own
+	done    chan struct{} // closed when found is set; found is empty after an error, and the fetch then repeats the read
 	found   rocketcore.ReadResult
 }
 
 func newReadsAhead(bytes int64, r *metrics.Registry) *readsAhead {
-	reads := r.Counters("duolog_kafka_reads_ahead_total", "Reads for a consumer's next fetch, by whether it used them.", "result")
+	reads := r.Counters("duolog_kafka_reads_ahead_total", "Read-aheads for a consumer's next fetch, by whether the fetch used them.", "result")
 	return &readsAhead{used: reads.With("used"), wasted: reads.With("wasted"), kept: aheadKept, free: int(bytes), reads: map[aheadKey]*readAhead{}}
 }
 
-// readAhead begins to read on in the partitions of which as much again is left. It follows the answer's write: before, it would take the processors from that.
+// readAhead starts reading the next range of each partition that has at least as many records left as were just
+// returned. It runs after the response is written, so that it does not compete with the write for CPU.
 func (x *fetch) readAhead() {
 	for i := range x.parts {
 		p := &x.parts[i]
@@ -60,13 +62,13 @@ func (x *fetch) readAhead() {
 			end = p.stable
 		}
 		if next := p.found.Next; p.bytes >= aheadFrom && len(p.found.Batches) > 0 && p.place.groups == nil && end-next >= next-p.from {
-			p.found.Release() // its memory serves the next read
+			p.found.Release() // the next read reuses its memory
 			x.front.ahead.begin(aheadKey{p.place.store, p.place.queue, next, x.isolation}, min(p.max, x.maxBytes))
 		}
 	}
 }
 
-// begin reads up to limit bytes, if there is memory for them.
+// begin starts a read of up to limit bytes, if the memory is available.
 func (a *readsAhead) begin(key aheadKey, limit int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -82,14 +84,14 @@ func (a *readsAhead) begin(key aheadKey, limit int) {
 	})
 	a.running.Go(func() {
 		defer close(r.done)
-		defer func() { _ = recover() }() // the fetch then reads for itself, where a panic is logged and ends one connection
+		defer func() { _ = recover() }() // the fetch then repeats the read, where a panic is logged and closes one connection
 		if found, err := key.store.Read(key.queue, key.from, rocketcore.ReadOptions{MaxBytes: limit, Isolation: key.isolation}); err == nil {
 			r.found = found
 		}
 	})
 }
 
-// remove hands a read to its one owner; nil if there is none that fits.
+// remove transfers ownership of a read to the caller. It returns nil if no read fits.
 func (a *readsAhead) remove(key aheadKey, fits func(*readAhead) bool) *readAhead {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -109,7 +111,7 @@ func (a *readsAhead) waste(r *readAhead) {
 	a.wasted.Inc()
 }
 
-// read is Store.ReadVerified, by what was read ahead where that is possible.
+// read is Store.ReadVerified, using a read-ahead result where possible.
 func (a *readsAhead) read(ctx context.Context, key aheadKey, limit int, minOne bool) (rocketcore.ReadResult, error) {
 	if r := a.remove(key, func(r *readAhead) bool { return r.limit <= limit }); r != nil {
 		<-r.done
@@ -123,7 +125,7 @@ func (a *readsAhead) read(ctx context.Context, key aheadKey, limit int, minOne b
 	return key.store.ReadVerified(ctx, key.queue, key.from, rocketcore.ReadOptions{MaxBytes: limit, MinOne: minOne, Isolation: key.isolation})
 }
 
-// close returns when no read is under way, and lets none begin.
+// close prevents new reads and waits for running ones.
 func (a *readsAhead) close() {
 	a.mu.Lock()
 	for _, r := range a.reads {

@@ -23,7 +23,7 @@ type tally struct {
 
 func (c *tally) Inc() { c.n.Add(1) }
 
-// backlog is a partition of ten batches, of which a fetch takes three.
+// backlog is a partition of ten batches, of which one fetch returns three.
 type backlog struct {
 	*door
 	c            net.Conn
@@ -48,23 +48,23 @@ func (b *backlog) add(t *testing.T) {
 	mustProduce(t, b.c, b.topic, 0, aBatchNow(message.BuildOptions{}, strings.Repeat("x", 300<<10)))
 }
 
-// fetch tells what a fetch of so many bytes gets.
+// fetch summarizes the result of a fetch with the given size limit.
 func (b *backlog) fetch(t *testing.T, from int64, bytes int32) string {
 	req := fetchRequest(b.topic, 0, from, 0)
 	req.Topics[0].Partitions[0].PartitionMaxBytes = bytes
 	got := fetchOne(t, b.c, 12, req)
-	ask(t, b.c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse()) // answers leave in order: the fetch has ended
+	ask(t, b.c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse()) // responses are ordered, so the fetch has been released
 	return fmt.Sprintf("error %d, %v of %d to %d", got.ErrorCode, offsets(t, got.RecordBatches), got.LogStartOffset, got.HighWatermark)
 }
 
-// waiting is how many reads were begun ahead and wait for their fetches.
+// waiting returns the number of read-ahead results that wait for their fetch.
 func (b *backlog) waiting() int {
 	b.front.ahead.mu.Lock()
 	defer b.front.ahead.mu.Unlock()
 	return len(b.front.ahead.reads)
 }
 
-// The fetch after a read ahead is answered as it would be without, whatever has happened since.
+// A read-ahead does not change the next response, regardless of what happened in between.
 func TestReadAheadChangesNoAnswer(t *testing.T) {
 	deleteUpTo := func(offset int64) func(*testing.T, *backlog) {
 		return func(t *testing.T, b *backlog) {

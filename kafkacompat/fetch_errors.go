@@ -2,25 +2,26 @@ package kafkacompat
 
 import "github.com/duolog/duolog/kraft/image"
 
-// Which errors end a fetch that could wait.
+// This file decides which errors complete a fetch that could otherwise wait.
 //
-// As a rule all do, so that the client looks for the leader, or resets its offset. But clients fetch again at once, and an error that
-// lasts would keep them at it without end. So two kinds of errors leave the fetch waiting, and are told when it ends:
+// Most errors do, so that the client finds the leader or resets its offset. But clients fetch again immediately, so a
+// persistent error would cause a busy loop. Two kinds of errors therefore leave the fetch waiting, and are reported
+// when it completes:
 //
-//   - A topic or partition that does not exist, while there are others to wait for. Apache Kafka does the same: KafkaApis answers for
-//     such partitions, and DelayedFetch never sees them.
-//   - An error that the fetch session has told already, if the client has not asked for the partition anew since. Changes of leaders
-//     are told each time, because they are over within moments.
+//   - An unknown topic or partition, while there are other partitions to wait for. Apache Kafka does the same:
+//     KafkaApis handles such partitions, and DelayedFetch never sees them.
+//   - An error that the fetch session has already reported, unless the client has requested the partition again. Leader
+//     changes are always reported, because they are brief.
 //
-// A partition that did not exist ends the wait when it has come into being.
+// The creation of a missing partition ends the wait.
 
-// missing says that the topic or the partition does not exist, as far as this node knows.
+// missing reports whether the topic or partition is unknown to this node.
 func (p *fetching) missing() bool {
 	code := codeOf(p.err)
 	return code == unknownTopicOrPartition || code == unknownTopicID
 }
 
-// isNew says that the client has not been told of the partition's error.
+// isNew reports whether the partition's error must still be reported to the client.
 func (p *fetching) isNew() bool {
 	switch code := readCode(p.err); code {
 	case notLeaderOrFollower, fencedLeaderEpoch, unknownLeaderEpoch:
@@ -30,7 +31,7 @@ func (p *fetching) isNew() bool {
 	}
 }
 
-// onlyMissing says that there is no partition to wait for, and that the client has to be told so.
+// onlyMissing reports whether all partitions are missing and at least one of the errors is new.
 func (x *fetch) onlyMissing() bool {
 	changed := false
 	for i := range x.parts {
@@ -42,7 +43,7 @@ func (x *fetch) onlyMissing() bool {
 	return changed
 }
 
-// created returns a channel that is closed when the metadata changes, if that could give the fetch a partition that was missing.
+// created returns a channel that is closed on the next metadata change, or nil if no partition is missing.
 func (x *fetch) created(img *image.Image) <-chan struct{} {
 	for i := range x.parts {
 		if x.parts[i].missing() {
@@ -52,7 +53,7 @@ func (x *fetch) created(img *image.Image) <-chan struct{} {
 	return nil
 }
 
-// found says that a partition that was missing is there now.
+// found reports whether a missing partition now exists.
 func (x *fetch) found(img *image.Image) bool {
 	for i := range x.parts {
 		p := &x.parts[i]

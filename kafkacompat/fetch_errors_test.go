@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A client that fetches a partition that does not exist, beside others, is not answered before there is something else to say: it would
-// come back at once, without end.
+// A fetch of an unknown partition together with valid ones keeps waiting; otherwise the client would retry in a busy
+// loop.
 func TestFetchWaitsBesideWhatIsMissing(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -57,7 +57,8 @@ func TestFetchWaitsBesideWhatIsMissing(t *testing.T) {
 	}
 }
 
-// A session tells an error at once, and then only with other news, until its client asks for the partition anew.
+// A session reports an error immediately once, then only along with other results, until the client requests the
+// partition again.
 func TestFetchSessionTellsAnErrorOnce(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -97,7 +98,7 @@ func TestFetchSessionTellsAnErrorOnce(t *testing.T) {
 	}
 }
 
-// Who waits for a topic that is not there hears of it when it is made.
+// A fetch that waits for an unknown topic completes when the topic is created.
 func TestFetchHearsOfANewTopic(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)

@@ -11,16 +11,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Kafka's consumers read a group's records without saying for which group. Where a group has a filter (consumer.filter), it therefore holds for clients
-// whose id names the group: Java's consumers call themselves so unless they are told otherwise, and others can.
+// A Fetch request does not name the consumer's group. A group's filter (consumer.filter) therefore applies to clients
+// whose client id names the group. Java consumers use such ids by default, and other clients can be configured to.
 
-// Filter says which records a group of Kafka's consumers wants.
+// Filter selects the records that a Kafka consumer group receives.
 type Filter interface {
-	// Wants is asked about a record and its RocketMQ attributes, nil if a Kafka client wrote it.
+	// Wants reports whether a record matches. a holds its RocketMQ attributes, and is nil if a Kafka client produced
+	// it.
 	Wants(r *message.Record, a *message.Attributes) bool
 }
 
-// filterOf is the filter for a client's fetches; nil: it gets everything.
+// filterOf returns the filter for a client's fetches, or nil if there is none.
 func (f *Front) filterOf(img *image.Image, clientID *string) (Filter, error) {
 	parse := f.options().ParseFilter
 	if clientID == nil || parse == nil {
@@ -37,7 +38,8 @@ func (f *Front) filterOf(img *image.Image, clientID *string) (Filter, error) {
 	return nil, nil
 }
 
-// groupNamedBy is the group of a Java consumer that has chosen its client id itself: consumer-GROUP-1. "" if the id is of another form.
+// groupNamedBy extracts the group from a Java consumer's default client id, consumer-GROUP-1. It returns "" for any
+// other form.
 func groupNamedBy(clientID string) string {
 	rest, ok := strings.CutPrefix(clientID, "consumer-")
 	at := strings.LastIndexByte(rest, '-')
@@ -47,8 +49,8 @@ func groupNamedBy(clientID string) string {
 	return rest[:at]
 }
 
-// filter takes the records out of what was read that the client does not want. The last batch stays in any case, if need be without records, so that the
-// client goes on behind it. Control batches stay, and so does what nobody can decode.
+// filter removes the records that do not match the client's filter. The last batch is always kept, empty if necessary,
+// so that the client advances past it. Control batches and undecodable batches are kept too.
 func (x *fetch) filter(ctx context.Context, p *fetching, batches []rocketcore.Found) ([]rocketcore.Found, error) {
 	kept := batches[:0]
 	for i := range batches {
@@ -77,7 +79,7 @@ func (x *fetch) filter(ctx context.Context, p *fetching, batches []rocketcore.Fo
 	return kept, nil
 }
 
-// filterBatch returns a batch with the wanted records alone; nil if there is none.
+// filterBatch returns a batch with only the matching records, or nil if none matches.
 func (x *fetch) filterBatch(ctx context.Context, store *rocketcore.Store, b *rocketcore.Found) (message.Batch, error) {
 	wanted, any := make([]bool, 0, b.Batch.Count()), false
 	err := store.EachMessage(ctx, b, 0, func(r *message.Record, a *message.Attributes) bool {

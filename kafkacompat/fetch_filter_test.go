@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// beginsWith is a filter for values.
+// beginsWith is a filter that matches a value prefix.
 type beginsWith string
 
 func (b beginsWith) Wants(r *message.Record, _ *message.Attributes) bool {
@@ -26,7 +26,8 @@ func parseBeginsWith(expression string) (Filter, error) {
 	return beginsWith(expression), nil
 }
 
-// A group's filter holds for clients whose id names the group, in batches of every codec, and they go on behind what they don't get.
+// A group's filter applies to clients whose id names the group, for every codec, and the clients advance past filtered
+// records.
 func TestGroupsHaveFilters(t *testing.T) {
 	d := openNode(t, Options{ParseFilter: parseBeginsWith})
 	orders := d.node.create("orders", 1)
@@ -44,7 +45,7 @@ func TestGroupsHaveFilters(t *testing.T) {
 		"billing":              "[eu 1@0 eu 2@2 eu 1@6 eu 2@8]",
 		"consumer-billing-12":  "[eu 1@0 eu 2@2 eu 1@6 eu 2@8]",
 		"consumer-bill-7-1":    "[us 1@1 us 2@3 us 3@4 us 1@7 us 2@9 us 3@10]",
-		"consumer-bill-7":      all, // of group bill
+		"consumer-bill-7":      all, // belongs to group bill
 		"consumer-billing-a":   all,
 		"consumer-billing-":    all,
 		"consumer-billing":     all,
@@ -69,7 +70,8 @@ func TestGroupsHaveFilters(t *testing.T) {
 	}
 }
 
-// Where nothing is wanted, the answer has the offsets and no records. Clients from before there were batches get everything.
+// If no record matches, the response has the offsets but no records. Clients that predate record batches are not
+// filtered.
 func TestNothingIsWanted(t *testing.T) {
 	d := openNode(t, Options{ParseFilter: parseBeginsWith})
 	orders := d.node.create("orders", 1)

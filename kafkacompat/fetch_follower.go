@@ -8,15 +8,15 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// Fetch from a follower (KIP-392): a consumer that says in which rack it is, from v11 on, is led to a replica there.
+// Fetch from follower (KIP-392): since v11, a consumer that sends its rack is redirected to a replica in that rack.
 //
-// The leader names one that has what the consumer has read and keeps up, and sends no records with it. A follower answers up to
-// what it has applied, all of which is committed. An offset beyond that may be on its way, and is waited for while the follower's
-// log goes on; else it is out of range, and the client returns to the leader, as it does when this replica has no leader, is not
-// open, or its node is hidden from clients. Everything but Fetch is the leader's business (kafka.md 4.6; ReplicaManager.readFromLog,
-// Partition.readRecords).
+// The leader names an in-sync replica that has the consumer's offset, and returns no records. A follower serves the
+// records that it has applied, all of which are committed. A later offset may still be replicating, so the fetch waits
+// for it while the follower's log advances. Otherwise the offset is out of range and the client returns to the leader,
+// as it does when this replica has no leader or is closed, or when its node is fenced. Only the leader serves requests
+// other than Fetch (kafka.md 4.6; ReplicaManager.readFromLog, Partition.readRecords).
 
-// place finds the partition where this node may answer for it.
+// readablePartition resolves a partition that this node may serve, as leader or follower.
 func (x *fetch) place(img *image.Image, topic *image.Topic, number int32) (partition, error) {
 	p, err := x.front.partitionOf(img, topic, number)
 	if codeOf(err) != notLeaderOrFollower || x.rack == "" || p.shard == nil {
@@ -31,8 +31,8 @@ func (x *fetch) place(img *image.Image, topic *image.Topic, number int32) (parti
 	return p, nil
 }
 
-// await says whether a follower's consumer has to wait for the offset that it asks for. Then there is nothing else to find out: this
-// replica may not know either what the client has last.
+// await reports whether a fetch from a follower must wait for the requested offset. If so, the caller skips the
+// divergence check, because this replica may not have the client's last epoch either.
 func (p *fetching) await() (bool, error) {
 	b, err := p.place.store.Bounds(p.place.queue)
 	if err != nil || p.from <= b.End {
@@ -42,12 +42,12 @@ func (p *fetching) await() (bool, error) {
 	if p.place.store.CatchesUp() {
 		return true, nil
 	}
-	return false, fmt.Errorf("this node follows partition %d of %q and knows it up to offset %d, not %d yet: %w",
+	return false, fmt.Errorf("follower replica of partition %d of %q ends at offset %d, before the requested offset %d: %w",
 		p.number, p.place.name, b.End, p.from, rocketcore.ErrOffsetOutOfRange)
 }
 
-// nearer finds a replica in the consumer's rack, while this node leads the partition and is in another one; false if there is none
-// that could answer.
+// selectReadReplica picks a replica in the consumer's rack if this node leads the partition from another rack. It
+// returns false if no such replica can serve the fetch.
 func (x *fetch) nearer(img *image.Image, p *fetching) (bool, error) {
 	if x.rack == "" || p.place.followed || x.front.options().ReadLeaders {
 		return false, nil
@@ -67,7 +67,7 @@ func (x *fetch) nearer(img *image.Image, p *fetching) (bool, error) {
 	}
 	b, err := p.place.store.Bounds(p.place.queue)
 	if err != nil || p.from < b.Start || p.from > b.End {
-		return false, err // the leader itself says so
+		return false, err // the leader reports the error itself
 	}
 	holders, err := p.place.store.Holders(p.place.queue, p.from)
 	for _, id := range holders {
@@ -79,13 +79,13 @@ func (x *fetch) nearer(img *image.Image, p *fetching) (bool, error) {
 	return false, err
 }
 
-// followerReads count where consumers read.
+// followerReads holds the metrics of fetching from followers.
 type followerReads struct{ sent, bytes metrics.Counter }
 
 func newFollowerReads(r *metrics.Registry) followerReads {
 	return followerReads{
-		sent:  r.Counter("duolog_kafka_preferred_replicas_total", "Times that a consumer was sent to a replica in its rack."),
-		bytes: r.Counter("duolog_kafka_follower_fetch_bytes_total", "Bytes that consumers were given of partitions that this node follows."),
+		sent:  r.Counter("duolog_kafka_preferred_replicas_total", "Fetches redirected to a replica in the consumer's rack."),
+		bytes: r.Counter("duolog_kafka_follower_fetch_bytes_total", "Bytes fetched by consumers from follower replicas on this node."),
 	}
 }
 

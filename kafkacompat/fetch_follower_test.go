@@ -14,8 +14,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestFetchFromAFollower: a consumer that says where it is may read what another node leads; others are sent to the leader, and so is
-// everybody when clients should not see this node.
+// TestFetchFromAFollower: a consumer that sends its rack may fetch from a follower. Other consumers are redirected to
+// the leader, as are all consumers if this node is fenced.
 func TestFetchFromAFollower(t *testing.T) {
 	d := openNode(t, Options{})
 	topic := ledElsewhere(t, d)
@@ -40,7 +40,7 @@ func TestFetchFromAFollower(t *testing.T) {
 			t.Errorf("v%d without a rack: %+v", version, got)
 		}
 		got := ask(version, "west", 0, time.Minute)
-		if version < 11 { // it can't say so
+		if version < 11 { // these versions have no rack field
 			if got.ErrorCode != notLeaderOrFollower {
 				t.Errorf("v%d: %+v", version, got)
 			}

@@ -5,24 +5,24 @@ import (
 	"sync"
 )
 
-// fetchMemory is the account of bytes in Fetch answers that are being made or written, over all connections.
+// fetchMemory is the memory budget for Fetch responses that are being built or written, shared by all connections.
 //
-// While half of it is free, a read gets what it asks for. Beyond, it gets at most a quarter of what is left, so that a few
-// clients that ask for much and read slowly leave something for all others.
+// While half of it is free, a read gets as much as it requests. Below that, a read gets at most a quarter of the free
+// bytes, so that a few slow clients with large requests cannot starve the others.
 type fetchMemory struct {
 	limit int64
 
-	mu    sync.Mutex    // guards what follows
-	free  int64         // not taken
-	freed chan struct{} // closed at the next give; nil when nobody waits
+	mu    sync.Mutex    // guards the fields below
+	free  int64         // unreserved bytes
+	freed chan struct{} // closed by the next give; nil if there are no waiters
 }
 
-// leastGrant is the smallest grant below what was asked for; less is not worth a read.
+// minGrant is the smallest partial grant; a smaller one is not worth a read.
 const leastGrant = 64 << 10
 
 func newFetchMemory(limit int64) *fetchMemory { return &fetchMemory{limit: limit, free: limit} }
 
-// take grants up to want bytes at once; 0 if there are too few.
+// take reserves up to want bytes without waiting. It returns 0 if too few are free.
 func (m *fetchMemory) take(want int64) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,7 +41,7 @@ func (m *fetchMemory) grant(want int64) int64 {
 	return granted
 }
 
-// await is take that waits while there is nothing; 0 when ctx ended first.
+// await is like take, but waits for memory. It returns 0 if ctx is done first.
 func (m *fetchMemory) await(ctx context.Context, want int64) int64 {
 	for {
 		m.mu.Lock()
@@ -62,7 +62,7 @@ func (m *fetchMemory) await(ctx context.Context, want int64) int64 {
 	}
 }
 
-// give takes bytes back.
+// give returns bytes to the budget.
 func (m *fetchMemory) give(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

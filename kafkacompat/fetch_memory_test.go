@@ -16,7 +16,7 @@ func TestFetchMemoryLeavesSomethingForOthers(t *testing.T) {
 	if taken[0] != 50*mib || taken[1] != 90*mib {
 		t.Fatalf("with half of it free, %v are granted", taken)
 	}
-	for range 8 { // greedy ones
+	for range 8 { // greedy fetches
 		taken = append(taken, m.take(55*mib))
 	}
 	if last := taken[len(taken)-1]; last > 4*mib || last < mib {

@@ -9,22 +9,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Consumers of Fetch versions 0 to 3 know message sets only: format 0 up to version 1, format 1 in 2 and 3. Their answers are
-// made batch by batch, as Kafka 3 made them (RecordsUtil.downConvert): headers are dropped, control batches and what can't be
-// decoded left out, and offsets stay. A batch in zstd is UNSUPPORTED_COMPRESSION_TYPE.
+// Fetch versions 0 to 3 carry only message sets: format 0 up to version 1, format 1 in versions 2 and 3. Responses are
+// down-converted batch by batch, as in Kafka 3 (RecordsUtil.downConvert): headers are dropped, control batches and
+// undecodable batches are skipped, and offsets are preserved. A zstd batch yields UNSUPPORTED_COMPRESSION_TYPE.
 
-// batchesSince is the first version of Fetch that carries record batches as they are stored.
+// batchesSince is the first Fetch version that carries record batches as stored.
 const batchesSince = 4
 
-// convert makes a partition's message sets of batches, up to limit bytes; the first batch is converted whatever it takes. It
-// returns the bytes.
+// convert down-converts a partition's batches to message sets of up to limit bytes, and returns their size. The first
+// batch is converted regardless of the limit.
 func (x *fetch) convert(ctx context.Context, p *fetching, batches []rocketcore.Found, limit int) (int, error) {
 	w := message.NewOldWriter(x.oldFormat())
 	for i := range batches {
 		done := w.Len()
 		err := x.convertBatch(ctx, p, w, &batches[i])
 		if err != nil && done == 0 {
-			return 0, fmt.Errorf("for Fetch version %d: %w", x.version, err)
+			return 0, fmt.Errorf("down-convert for Fetch version %d: %w", x.version, err)
 		}
 		if err != nil || done > 0 && w.Len() > limit {
 			w.Truncate(done)
@@ -38,7 +38,7 @@ func (x *fetch) convert(ctx context.Context, p *fetching, batches []rocketcore.F
 	return len(p.old), nil
 }
 
-// oldFormat is the format of messages that the version carries, if it is none with batches.
+// oldFormat returns the message format of a Fetch version below batchesSince.
 func (x *fetch) oldFormat() int8 {
 	if x.version >= 2 {
 		return 1
@@ -46,7 +46,7 @@ func (x *fetch) oldFormat() int8 {
 	return 0
 }
 
-// convertBatch adds one batch. Of an uncompressed one, records before the offset are left out.
+// convertBatch appends one batch. If it is uncompressed, records before the fetch offset are skipped.
 func (x *fetch) convertBatch(ctx context.Context, p *fetching, w *message.OldWriter, b *rocketcore.Found) error {
 	if b.Batch.IsControl() {
 		return nil

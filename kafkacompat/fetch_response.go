@@ -10,19 +10,19 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A fetch is its own response: the batches leave from the memory into which they were read, without a copy. The layout is
-// kmsg.FetchResponse's; a test compares the two in every version.
+// A fetch encodes its own response, so that batches are written from their read buffers without a copy. The layout is
+// that of kmsg.FetchResponse; a test compares the two in every version.
 
-// Key is Fetch's.
+// Key returns the API key of Fetch.
 func (x *fetch) Key() int16 { return int16(kmsg.Fetch) }
 
-// SetVersion does nothing: the version is the request's.
+// SetVersion does nothing: the response has the request's version.
 func (x *fetch) SetVersion(int16) {}
 
-// IsFlexible says whether the version has tagged fields.
+// IsFlexible reports whether the version has tagged fields.
 func (x *fetch) IsFlexible() bool { return x.version >= 12 }
 
-// AppendTo writes the response into one piece.
+// AppendTo appends the whole response to dst.
 func (x *fetch) AppendTo(dst []byte) []byte {
 	for i, piece := range x.Gather(dst) {
 		if i == 0 {
@@ -34,7 +34,7 @@ func (x *fetch) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// Gather writes the response in pieces: what is ours, appended to head, and between it the batches.
+// Gather returns the response as buffers: protocol fields, appended to head, interleaved with the batches.
 func (x *fetch) Gather(head []byte) net.Buffers {
 	x.tell()
 	g := gathering{bytes: head, compact: x.IsFlexible(), cuts: x.cuts[:0]}
@@ -61,8 +61,8 @@ func (x *fetch) sessionID() int32 {
 	return x.session.ID()
 }
 
-// run is how many partitions at the beginning belong to one topic, and how many of them the answer has. It may begin with
-// partitions that are left out, of any topic.
+// run returns the length of the leading run of partitions that belong to one topic, and how many of them the response
+// includes. Omitted partitions of any topic count as part of the run.
 func run(parts []fetching) (all, told int) {
 	first := -1
 	for i := range parts {
@@ -81,7 +81,7 @@ func run(parts []fetching) (all, told int) {
 	return len(parts), told
 }
 
-// countRuns counts the topics of the answer, each as often as partitions of another one stand between its own.
+// countRuns counts the response's topic entries. A topic has several if its partitions are not adjacent.
 func (x *fetch) countRuns() (n int) {
 	for parts := x.parts; len(parts) > 0; {
 		all, told := run(parts)
@@ -93,7 +93,7 @@ func (x *fetch) countRuns() (n int) {
 	return n
 }
 
-// gatherRun writes the partitions of one topic and returns how many it has passed.
+// gatherRun writes one topic entry and returns the number of partitions that it consumed.
 func (x *fetch) gatherRun(g *gathering, parts []fetching) int {
 	all, told := run(parts)
 	written := false
@@ -143,7 +143,7 @@ func (x *fetch) gatherPartition(g *gathering, p *fetching) {
 	p.gatherTags(g)
 }
 
-// gatherStable writes what a consumer has to know of transactions.
+// gatherStable writes the last stable offset, the log start offset and the aborted transactions.
 func (x *fetch) gatherStable(g *gathering, p *fetching) {
 	g.int64(int64(p.stable))
 	if x.version >= 5 {
@@ -161,7 +161,7 @@ func (x *fetch) gatherStable(g *gathering, p *fetching) {
 	}
 }
 
-// gatherTags writes the tagged fields of a partition: where the client's log diverges, and who leads.
+// gatherTags writes a partition's tagged fields: the diverging epoch and the current leader.
 func (p *fetching) gatherTags(g *gathering) {
 	if !g.compact {
 		return
@@ -191,7 +191,7 @@ func (p *fetching) gatherTags(g *gathering) {
 	}
 }
 
-// gatherEndpoints writes the tagged fields of the whole: addresses of leaders elsewhere, from v16 on.
+// gatherEndpoints writes the top-level tagged fields: the addresses of hinted leaders, since v16.
 func (x *fetch) gatherEndpoints(g *gathering) {
 	if x.version < 16 || len(x.hints.nodes) == 0 {
 		g.noTags()
@@ -217,7 +217,7 @@ func (x *fetch) gatherEndpoints(g *gathering) {
 	g.bytes = append(g.bytes, list.bytes...)
 }
 
-// gathering writes the protocol's primitive types into one slice, and remembers where other bytes go in between.
+// gatherWriter encodes protocol primitives into one slice and records where external buffers are inserted.
 type gathering struct {
 	bytes   []byte
 	compact bool
@@ -235,7 +235,7 @@ func (g *gathering) int64(v int64)    { g.bytes = binary.BigEndian.AppendUint64(
 func (g *gathering) uvarint(v uint32) { g.bytes = binary.AppendUvarint(g.bytes, uint64(v)) }
 func (g *gathering) cut(bytes []byte) { g.cuts = append(g.cuts, cut{len(g.bytes), bytes}) }
 
-// arrayLen and bytesLen are the same on the wire; neither writes null.
+// arrayLen and bytesLen have the same encoding; neither writes null.
 func (g *gathering) arrayLen(n int) {
 	if g.compact {
 		g.uvarint(uint32(n) + 1)
@@ -269,7 +269,8 @@ func (g *gathering) noTags() {
 	}
 }
 
-// pieces slices what was written at the cuts and adds it to pieces; only now, because appending may have moved it.
+// pieces splits the encoded bytes at the cuts and appends the buffers to pieces. It must run last, because appending
+// may reallocate the slice.
 func (g *gathering) pieces(pieces net.Buffers) net.Buffers {
 	pieces = slices.Grow(pieces, 2*len(g.cuts)+1)
 	from := 0

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// TestFetchResponseLayout compares our own encoding with kmsg's, byte by byte, in every version.
+// TestFetchResponseLayout compares the custom encoding with kmsg's, byte by byte, in every version.
 func TestFetchResponseLayout(t *testing.T) {
 	found := func(bytes ...string) (r rocketcore.ReadResult) {
 		for _, b := range bytes {

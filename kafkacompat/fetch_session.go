@@ -7,10 +7,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// sessionsSince is the first version of Fetch that knows sessions.
+// sessionsSince is the first Fetch version that supports sessions.
 const sessionsSince = 7
 
-// sessionRequest is what a request says of its session.
+// sessionRequest extracts the session fields of a request.
 func sessionRequest(req *kmsg.FetchRequest) fetchsession.Request {
 	r := fetchsession.Request{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13}
 	for i := range req.Topics {
@@ -42,7 +42,7 @@ func sessionRequest(req *kmsg.FetchRequest) fetchsession.Request {
 	return r
 }
 
-// takeMembers copies what is asked out of the session.
+// takeMembers copies the session's partitions into the fetch.
 func (x *fetch) takeMembers() {
 	for m := range x.session.Members() {
 		x.parts = append(x.parts, fetching{
@@ -52,7 +52,7 @@ func (x *fetch) takeMembers() {
 	}
 }
 
-// tell decides which partitions the answer has, and lets the session remember what it says.
+// updateSession selects the partitions that the response includes, and records their reported state in the session.
 func (x *fetch) tell() {
 	if x.session == nil {
 		return

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// sessionClient speaks one session over one connection.
+// sessionClient runs one fetch session over one connection.
 type sessionClient struct {
 	t         testing.TB
 	c         net.Conn
@@ -23,8 +23,8 @@ type sessionClient struct {
 	id, epoch int32
 }
 
-// fetch sends the next fetch of the session: what is asked anew, and what is to be forgotten. It returns the answer in short:
-// "orders/0@2+1" is partition 0 with high watermark 2 and one batch, "!3" the error 3.
+// fetch sends the session's next fetch, with partitions to add or update and partitions to forget. It returns a summary
+// of the response: "orders/0@2+1" is partition 0 with high watermark 2 and one batch, and "!3" is error code 3.
 func (s *sessionClient) fetch(asked []kmsg.FetchRequestTopic, forgotten ...kmsg.FetchRequestForgottenTopic) string {
 	s.t.Helper()
 	req := kmsg.NewPtrFetchRequest()
@@ -99,18 +99,18 @@ func TestFetchSessions(t *testing.T) {
 			s.want(s.fetch(nil), "")
 			produced(1)
 			s.want(s.fetch(nil), name+"/1@1+1")
-			s.want(s.fetch(nil), name+"/1@1+1") // the client has not moved on
+			s.want(s.fetch(nil), name+"/1@1+1") // the client has not advanced its offset
 			s.want(s.fetch(asking(orders, 1, 1)), "")
 			produced(2)
 			produced(1)
-			s.want(s.fetch(nil), name+"/2@1+1 "+name+"/1@2+1") // what had records goes last
+			s.want(s.fetch(nil), name+"/2@1+1 "+name+"/1@2+1") // a partition that returned records moves to the end
 			forgotten := kmsg.FetchRequestForgottenTopic{Topic: orders.Name, TopicID: orders.ID, Partitions: []int32{2, 9}}
 			s.want(s.fetch(asking(orders, 2, 1), forgotten), "")
 			produced(2)
 			produced(0)
 			s.want(s.fetch(asking(orders, 7, 1)), name+"/0@1+1 "+name+"/1@2!1")
-			s.want(s.fetch(asking(orders, 1, 0)), name+"/1@2!1") // an error each time
-			s.want(s.fetch(asking(orders, 2, 1)), name+"/1@2")   // and once more when it is over
+			s.want(s.fetch(asking(orders, 1, 0)), name+"/1@2!1") // an error is reported each time
+			s.want(s.fetch(asking(orders, 2, 1)), name+"/1@2")   // the partition is reported once more when the error clears
 			s.want(s.fetch(nil), "")
 
 			stale := &sessionClient{t: t, c: d.dial(t), version: version, id: s.id, epoch: s.epoch - 1}
@@ -122,7 +122,7 @@ func TestFetchSessions(t *testing.T) {
 			}
 			s.want(s.fetch(nil), "")
 
-			s.epoch = -1 // the last one
+			s.epoch = -1 // final fetch of the session
 			s.want(s.fetch(asking(orders, 1, 0)), name+"/0@1")
 			if n, parts := d.front.sessions.Len(); n != 0 || parts != 0 {
 				t.Errorf("%d sessions, %d partitions are left", n, parts)
@@ -131,7 +131,7 @@ func TestFetchSessions(t *testing.T) {
 	}
 }
 
-// A topic that was deleted and made anew is another one for a session that names it by id.
+// For a session that uses topic ids, a recreated topic is a different topic.
 func TestFetchSessionOfRecreatedTopic(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 2)
@@ -141,7 +141,7 @@ func TestFetchSessionOfRecreatedTopic(t *testing.T) {
 	adminDelete(t, d, "orders")
 	gone := fmt.Sprintf("%s/0@-1!%d %[1]s/1@-1!%[2]d", name, unknownTopicOrPartition)
 	s.want(s.fetch(nil), gone)
-	s.want(s.fetch(asking(orders, 0, 0)), gone) // the session knows the name of the id, even where the client asks anew
+	s.want(s.fetch(asking(orders, 0, 0)), gone) // the session keeps the id's name, even if the client requests it again
 	fresh := &sessionClient{t: t, c: s.c, version: 13}
 	fresh.want(fresh.fetch(asking(orders, 0, 0)), fmt.Sprintf("%s/0@-1!%d", name, unknownTopicID))
 	again := d.node.create("orders", 1)
@@ -163,7 +163,7 @@ func adminDelete(t *testing.T, d *door, name string) {
 	}
 }
 
-// Without room for sessions, clients go on without.
+// With sessions disabled, clients continue with full fetches.
 func TestFetchSessionsOff(t *testing.T) {
 	d := openNode(t, Options{FetchSessions: -1})
 	orders := d.node.create("orders", 1)
@@ -176,7 +176,7 @@ func TestFetchSessionsOff(t *testing.T) {
 	s.want(s.fetch(nil), fmt.Sprintf("!%d", fetchSessionIDNotFound))
 }
 
-// An incremental fetch with nothing to tell waits as any other does, and hears of what comes.
+// An incremental fetch without changes waits like any other, and returns new records.
 func TestFetchSessionWaits(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 2)
@@ -193,7 +193,8 @@ func TestFetchSessionWaits(t *testing.T) {
 	}
 }
 
-// TestFranzUsesSessions: franz-go keeps one session over many fetches and misses nothing, while partitions come and go.
+// TestFranzUsesSessions: franz-go keeps one session over many fetches and misses no record while partitions are added
+// and removed.
 func TestFranzUsesSessions(t *testing.T) {
 	d := openNode(t, Options{})
 	d.node.create("orders", 8)

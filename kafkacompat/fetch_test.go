@@ -25,7 +25,7 @@ func TestFetchInEveryVersion(t *testing.T) {
 		mustProduce(t, c, orders, 1, aBatchNow(message.BuildOptions{}, "a", "b", fmt.Sprint(i)))
 	}
 	for version := int16(4); version <= 18; version++ {
-		got := fetchOne(t, c, version, fetchRequest(orders, 1, 4, 0)) // inside of the second batch
+		got := fetchOne(t, c, version, fetchRequest(orders, 1, 4, 0)) // inside the second batch
 		if got.ErrorCode != 0 || got.HighWatermark != 9 || got.LastStableOffset != 9 || got.PreferredReadReplica != -1 {
 			t.Errorf("v%d: %+v", version, got)
 		}
@@ -67,7 +67,7 @@ func TestFetchErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			req := fetchRequest(tc.topic, tc.part, tc.offset, 0)
 			if tc.code != 0 {
-				req.MaxWaitMillis = 600_000 // an error is answered at once
+				req.MaxWaitMillis = 600_000 // an error is returned immediately
 			}
 			req.Topics[0].Partitions[0].CurrentLeaderEpoch = tc.epoch
 			got := fetchOne(t, d.dial(t), tc.version, req)
@@ -141,7 +141,7 @@ func TestFetchWaits(t *testing.T) {
 	})
 }
 
-// A fetch that waits is answered when the listener closes, and holds nothing up when its client goes.
+// A waiting fetch gets its response when the listener closes, and releases its resources when the client disconnects.
 func TestWaitingFetchEnds(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -153,7 +153,7 @@ func TestWaitingFetchEnds(t *testing.T) {
 		send(t, c, fetchRequest(orders, 0, 0, time.Minute), 11)
 		bubble.Eventually(t, func() bool { return d.Budget().Used() > held }) // the request was read
 	}
-	send(t, staying, kmsg.NewPtrApiVersionsRequest(), 0) // perhaps never read, and yet the answer before it arrives
+	send(t, staying, kmsg.NewPtrApiVersionsRequest(), 0) // may never be read; the earlier response must still arrive
 	_ = gone.Close()
 	done := make(chan error)
 	go func() { done <- d.Close(t.Context()) }()
@@ -166,7 +166,7 @@ func TestWaitingFetchEnds(t *testing.T) {
 	}
 }
 
-// A fetch that waits for a partition whose replica is closed, because the shard has moved, is answered at once.
+// A waiting fetch completes immediately when its replica is closed because the shard has moved.
 func TestWaitingFetchLosesItsReplica(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -226,7 +226,7 @@ func TestFetchLimits(t *testing.T) {
 	}
 }
 
-// TestFetchMemory: answers that nobody reads hold what fetches share, and what they hold comes back.
+// TestFetchMemory: unread responses hold shared fetch memory, which is released afterwards.
 func TestFetchMemory(t *testing.T) {
 	const batch = 1 << 20
 	d := openNode(t, Options{MaxFetchBytes: 2 * batch, FetchMemoryBytes: 2 * batch})
@@ -350,7 +350,7 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 			send(t, c, req, version)
 			got := receive(t, c, version, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
 			if version == 0 {
-				got.LeaderEpoch = int32(want[0]) // not said yet
+				got.LeaderEpoch = int32(want[0]) // not in this version's response
 			}
 			if got.ErrorCode != 0 || int64(got.LeaderEpoch) != want[0] || got.EndOffset != want[1] {
 				t.Errorf("v%d epoch %d: %+v, want %v", version, asked, got, want)
@@ -359,7 +359,7 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 	}
 }
 
-// Garbage, and other protocols, close the connection that sent them and no other.
+// Garbage or another protocol closes only the connection that sent it.
 func TestAbuse(t *testing.T) {
 	d := openNode(t, Options{})
 	good := d.dial(t)
@@ -388,7 +388,7 @@ func TestAbuse(t *testing.T) {
 	}
 }
 
-// A record that comes after a fetch has looked and before it waits is news.
+// A record appended between a fetch's first pass and its wait wakes the fetch.
 func TestFetchHearsWhatCameMeanwhile(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 2)
@@ -419,7 +419,7 @@ func TestFetchHearsWhatCameMeanwhile(t *testing.T) {
 		t.Errorf("%d bytes after %d; the second partition is not news any more", both, first)
 	}
 	for i := range x.parts {
-		x.parts[i].stored, x.parts[i].gained = 1<<20, 0 // as if much had been compacted since
+		x.parts[i].stored, x.parts[i].gained = 1<<20, 0 // simulate heavy compaction since the first pass
 	}
 	x.watch()
 	mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "one more"))

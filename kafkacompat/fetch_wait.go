@@ -8,13 +8,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// run reads until there is enough to answer, or no time left.
+// run reads until MinBytes are available or the deadline passes.
 //
-// fetch_errors.go says which errors are worth waiting with.
+// fetch_errors.go describes which errors let the fetch keep waiting.
 //
-// A fetch that waits holds no data: what its first pass found is dropped and read again when it is answered. Otherwise a
-// handful of clients that ask for many bytes and much patience could keep all memory that fetches share. Whether it is worth
-// to read again is seen from the queues' sizes, so a large MinBytes does not cost a read per arrival.
+// A waiting fetch holds no data: the result of its first pass is dropped and read again on completion. Otherwise a few
+// clients with large requests and long waits could hold all fetch memory. Queue sizes show when another read is
+// worthwhile, so a large MinBytes does not cost one read per append.
 func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 	x.pass(ctx)
 	left := time.Until(x.until)
@@ -64,9 +64,9 @@ func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 	}
 }
 
-// waitFor says from where on records of the partition are new: behind the end of what could be read in the first pass.
+// waitFor sets the offset from which records count as new: the end of the range that was readable in the first pass.
 func (p *fetching) waitFor(i rocketcore.Isolation) {
-	if p.watched = false; p.place.groups != nil { // of groups the read says what it has seen
+	if p.watched = false; p.place.groups != nil { // for __consumer_offsets, the read has set seen
 		return
 	}
 	if p.seen = max(p.end, p.from); i == rocketcore.ReadCommitted {
@@ -74,7 +74,7 @@ func (p *fetching) waitFor(i rocketcore.Isolation) {
 	}
 }
 
-// watch has every partition notify the fetch that does not do so yet.
+// watch registers a watch on every partition that has no active one.
 func (x *fetch) watch() {
 	for i := range x.parts {
 		p := &x.parts[i]
@@ -89,7 +89,7 @@ func (x *fetch) watch() {
 	}
 }
 
-// stopWatching leaves a channel without a notification.
+// stopWatching cancels the watches and drains the notification channel.
 func (x *fetch) stopWatching() {
 	for i := range x.parts {
 		x.parts[i].watch.Stop()
@@ -100,26 +100,26 @@ func (x *fetch) stopWatching() {
 	}
 }
 
-// grown is how many bytes the queues that have changed have gained since the first pass. What retention or compaction removes meanwhile hides
-// some: a fetch of many bytes then waits a little longer, one that takes any record does not. gone says that waiting has no sense any more, because a partition was deleted, trimmed beyond
-// the offset, or moved.
+// grown returns how many bytes the notified queues have gained since the first pass. Concurrent retention or compaction
+// hides some growth: a fetch with a large MinBytes then waits slightly longer, but one that accepts any record does
+// not. gone means that the wait must end, because a partition was deleted, trimmed past the fetch offset, or moved.
 func (x *fetch) grown() (bytes int, gone bool) {
 	for i := range x.parts {
 		p := &x.parts[i]
 		if p.watched && p.watch.Notified() {
 			if p.place.groups != nil {
-				return 0, true // how much it is shows when it is read
+				return 0, true // only a read can determine the size
 			}
 			b, err := p.place.store.Bounds(p.place.queue)
 			if err != nil || b.Start > p.from {
 				return 0, true
 			}
 			if x.isolation == rocketcore.ReadCommitted && (p.stable < p.end || b.Stable < b.End) {
-				return 0, true // some bytes could not be read before, or can't be now: how much it is shows when it is read
+				return 0, true // an open transaction hid or hides some bytes; only a read can determine the size
 			}
 			end := max(b.End, message.Offset(p.from))
 			if end > p.seen {
-				p.gained = 1 // retention and compaction may have taken more than what came
+				p.gained = 1 // retention and compaction may have removed more than was appended
 			}
 			p.seen, p.gained = end, max(b.Bytes-p.stored, p.gained)
 		}

@@ -9,18 +9,17 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// FindCoordinator, v0-v6: the node that coordinates a group or a transactional id, at the address of the listener by which the client came in.
+// FindCoordinator, v0-v6: the coordinator of a group or transactional id, with its address on the client's listener.
 //
-// v1 kinds of coordinators, error message; v3 flexible; v4 many keys at once (KIP-699); v6 share groups (KIP-932). A group or
-// transactional id belongs to one of the coordinator slots, a slot to a shard: the coordinator is the shard's leader. What a share
-// group has of a partition is state of the partition's shard, so there is no coordinator of that kind.
+// v1 coordinator types, error message; v3 flexible; v4 batched keys (KIP-699); v6 share groups (KIP-932). A group or
+// transactional id maps to a coordinator slot, and each slot to a shard, whose leader is the coordinator. Share
+// partition state is stored in the partition's shard, so there is no share coordinator.
 //
-// As long as a node of the cluster does not know transactions, a transactional id is refused in a sentence, with a code that clients take for
-// final. That is UNSUPPORTED_VERSION, and before version 4
-// TRANSACTIONAL_ID_AUTHORIZATION_FAILED: librdkafka asks in version 2, gives up for no other code that fits, and otherwise lets its
-// program wait for a time-out that names no reason.
+// Until all nodes support transactions, a transactional id is rejected with an error message and a code that clients
+// treat as fatal: UNSUPPORTED_VERSION, or TRANSACTIONAL_ID_AUTHORIZATION_FAILED before version 4. librdkafka sends
+// version 2 and gives up on no other suitable code; its application would wait for a timeout that names no cause.
 
-// Kinds of coordinators.
+// Coordinator types.
 const (
 	groupCoordinator       = 0
 	transactionCoordinator = 1
@@ -75,16 +74,16 @@ func (f *Front) findCoordinatorOf(img *image.Image, kind int8, key, listener str
 			return 0, image.Listener{}, faultf(unsupportedVersion, "%s: transactional id %.100q", noTransactionsYet, key)
 		}
 	default:
-		return 0, image.Listener{}, faultf(invalidRequest, "there is no coordinator of kind %d", kind)
+		return 0, image.Listener{}, faultf(invalidRequest, "unsupported coordinator type %d", kind)
 	}
 	shard, ok := img.Shard(img.Slot(key))
 	if !ok || shard.Leader == image.NoNode {
-		return 0, image.Listener{}, faultf(coordinatorNotAvailable, "the shard that keeps %s %.100q has no leader", what, key)
+		return 0, image.Listener{}, faultf(coordinatorNotAvailable, "the coordinator shard of %s %.100q has no leader", what, key)
 	}
 	address, ok := endpoint(img, shard.Leader, listener)
 	if !ok {
 		return 0, image.Listener{}, faultf(coordinatorNotAvailable,
-			"node %d coordinates %s %.100q and has no listener %s", shard.Leader, what, key, listener)
+			"node %d coordinates %s %.100q but has no listener %s", shard.Leader, what, key, listener)
 	}
 	return shard.Leader, address, nil
 }

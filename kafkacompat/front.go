@@ -21,30 +21,30 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// Node is the node around the front. All methods are safe for concurrent use.
+// Node is the node that hosts the front. All methods are safe for concurrent use.
 type Node interface {
-	// ID is this node's id.
+	// ID returns this node's id.
 	ID() image.NodeID
-	// Image is the cluster's metadata as known here. It costs a pointer read.
+	// Image returns this node's view of the cluster metadata. It costs one pointer load.
 	Image() *image.Image
-	// Barrier returns when Image has all that was committed before the call.
+	// Barrier returns when Image includes all changes committed before the call.
 	Barrier(ctx context.Context) error
 	// Changed returns a channel that is closed once Image is newer than the version after.
 	Changed(after uint64) <-chan struct{}
-	// Store is this node's replica of a shard; false if it has none, or none that is open yet.
+	// Store returns this node's replica of a shard, or false if there is none or it is not open yet.
 	Store(image.ShardID) (*rocketcore.Store, bool)
-	// Proposer puts commands into the metadata log. Topics without an id get one, and the node says how large their messages may be. Propose
-	// returns when this node's image has the change and new queues take appends, or when ctx ends.
+	// Proposer appends commands to the metadata log. It assigns ids to new topics and supplies the node's message size
+	// limit. Propose returns when this node's image has the change and new queues accept appends, or when ctx is done.
 	controller.Proposer
-	// DataDir is where this node keeps everything, and the free and all bytes of that disk, -1 where it can't be told.
+	// DataDir returns the data directory and the free and total bytes of its disk, -1 if unknown.
 	DataDir() (path string, free, total int64)
-	// Quorum is the metadata quorum as known here.
+	// Quorum returns this node's view of the metadata quorum.
 	Quorum() Quorum
-	// AllocateProducerIDs takes a block of producer ids that nobody else gets: first, first+1, …
+	// AllocateProducerIDs reserves a cluster-wide unique block of count producer ids, starting at first.
 	AllocateProducerIDs(ctx context.Context) (first int64, count int, err error)
 }
 
-// Front serves Kafka clients. It is safe for use by many listeners.
+// Front serves Kafka clients. Several listeners may use it concurrently.
 type Front struct {
 	node   Node
 	opts   atomic.Pointer[Options]
@@ -63,25 +63,25 @@ type Front struct {
 	shares       *sharesession.Sessions
 	subscribable subscribable
 	large        *largeAnswers
-	verify       verifier // nil: transactions are not served
+	verify       verifier // nil: transactions are disabled
 	shards       *leader.Service[transactionMessage, transactionAnswer]
 
-	authorizer *authorizer.Authorizer // nil: clients may do everything
+	authorizer *authorizer.Authorizer // nil: no authorization
 	quotas     *quota.Limits
 
 	followerReads followerReads
-	written, read atomic.Int64    // records
-	declined      metrics.Counter // records that the filters of groups took out
+	written, read atomic.Int64    // record counts
+	declined      metrics.Counter // records removed by group filters
 }
 
-// New makes a front on a node.
+// New returns a front for node.
 func New(node Node, o Options) (*Front, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
 	o = o.withDefaults()
 	f := &Front{node: node, log: o.Logger, fetchMemory: newFetchMemory(o.FetchMemoryBytes), followerReads: newFollowerReads(o.Metrics), authorizer: o.Authorizer, quotas: o.Quotas}
-	f.declined = o.Metrics.Counter("duolog_kafka_declined_records_total", "Records that groups of Kafka's consumers did not get because of their filters (consumer.filter).")
+	f.declined = o.Metrics.Counter("duolog_kafka_declined_records_total", "Records withheld from Kafka consumer groups by their filters (consumer.filter).")
 	f.opts.Store(&o)
 	if o.Leaders == nil {
 		o.Leaders = leader.New(node.ID(), node.Image, nil)
@@ -113,11 +113,11 @@ func New(node Node, o Options) (*Front, error) {
 	return f, nil
 }
 
-// options are what the front goes by now. A request that needs several takes them once.
+// options returns the current options. A request that needs several of them calls it once.
 func (f *Front) options() *Options { return f.opts.Load() }
 
-// Configure changes the options of a front that serves. What was made of them at its start stays as it is: memory, time-outs,
-// logger and metrics.
+// Configure changes the options of a running front. Memory budgets, timeouts, logger and metrics keep their initial
+// values.
 func (f *Front) Configure(o Options) error {
 	if err := o.Validate(); err != nil {
 		return err
@@ -130,7 +130,8 @@ func (f *Front) Configure(o Options) error {
 	return nil
 }
 
-// Close ends what the front does by itself, which is to coordinate groups and transactions and to read ahead, when its listeners are closed.
+// Close stops the front's background work: group and transaction coordination, and read-ahead. Close the listeners
+// first.
 func (f *Front) Close() {
 	f.groups.close()
 	f.ahead.close()
@@ -139,8 +140,8 @@ func (f *Front) Close() {
 // Serve is the wire.Handler of Kafka listeners.
 func (f *Front) Serve(c *wire.Conn) error { return f.server.Serve(c) }
 
-// Table is what is served.
+// Table returns the table of supported APIs.
 func (f *Front) Table() *kafka.Table { return f.table }
 
-// Records counts what clients have written and read since the start.
+// Records returns the number of records that clients have produced and fetched since startup.
 func (f *Front) Records() (written, read int64) { return f.written.Load(), f.read.Load() }

@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// filler fills requests with values that are now plausible, now extreme.
+// filler fills requests with a mix of plausible and extreme values.
 type filler struct {
 	rng    *rand.Rand
 	topics []*image.Topic
@@ -64,7 +64,7 @@ func (f *filler) fill(v reflect.Value, depth int) {
 	}
 }
 
-// fuzzedStrings are names that exist, names that don't, and names that can't.
+// fuzzedStrings are existing, unknown and invalid names.
 var fuzzedStrings = []string{"", "orders", "audit", "fresh", "no spaces", "\xff\x00", "retention.ms", "g", "1", strings.Repeat("x", 300)}
 
 func (f *filler) number() int64 {
@@ -77,7 +77,7 @@ func (f *filler) number() int64 {
 	return int64(f.rng.IntN(8))
 }
 
-// batch is a record batch or a message set, whole or broken.
+// batch returns a record batch or a message set, valid or corrupt.
 func (f *filler) batch() []byte {
 	b := []byte(aBatchNow(buildOptions(f.rng), "a", "bb", "ccc"))
 	if f.rng.IntN(4) == 0 {
@@ -92,8 +92,8 @@ func (f *filler) batch() []byte {
 	return b
 }
 
-// choices lets a random generator follow bytes, one for each draw, so that a fuzzer that changes a byte changes one choice.
-// When they have come to an end the rest is random, and always the same.
+// choices is a random source that consumes one input byte per draw, so that mutating a byte changes one choice. After
+// the input is exhausted it continues with a fixed pseudo-random sequence.
 type choices struct {
 	rest  []byte
 	after *rand.PCG
@@ -109,10 +109,10 @@ func (c *choices) Uint64() uint64 {
 	}
 	b := c.rest[0]
 	c.rest = c.rest[1:]
-	return uint64(b) * 0x0101_0101_0101_0101 // it counts from above and from below
+	return uint64(b) * 0x0101_0101_0101_0101 // callers may use the high or the low bits
 }
 
-// someChoices are bytes to begin with.
+// someChoices returns seed input for the fuzzer.
 func someChoices(seed uint64, n int) []byte {
 	rng, data := rand.New(rand.NewPCG(seed, 4)), make([]byte, n)
 	for i := range data {
@@ -121,10 +121,10 @@ func someChoices(seed uint64, n int) []byte {
 	return data
 }
 
-// maxRequests is how many requests one run of a fuzz target sends at most.
+// maxRequests limits the requests in one run of a fuzz target.
 const maxRequests = 40
 
-// openTarget is a node in memory on which nothing takes long, and two topics.
+// openTarget starts an in-memory node with short timeouts and two topics.
 func openTarget(t *testing.T) (*door, []*image.Topic) {
 	t.Helper()
 	d := openNode(t, Options{RequestTimeout: time.Second, MaxFetchWait: 10 * time.Millisecond, Groups: hastyGroups()})
@@ -138,8 +138,8 @@ func openTarget(t *testing.T) (*door, []*image.Topic) {
 	return d, topics
 }
 
-// TestEveryRequest drives every served key and version through the real handlers with requests filled at random, and after
-// each asks whether the connection still answers or is closed: there is no third way, and no panic.
+// TestEveryRequest sends randomly filled requests of every supported key and version through the real handlers. After
+// each one, the connection must either respond or be closed, and the node must not panic.
 func TestEveryRequest(t *testing.T) {
 	for seed := range uint64(8) {
 		d, topics := openTarget(t)
@@ -176,7 +176,7 @@ func FuzzRequests(f *testing.F) {
 	})
 }
 
-// FuzzRequestBytes sends bodies that the fuzzer makes of valid ones, under a valid header.
+// FuzzRequestBytes sends mutated request bodies with a valid header.
 func FuzzRequestBytes(f *testing.F) {
 	front, err := New(newTestNode(f, 9092), Options{})
 	if err != nil {
@@ -206,7 +206,7 @@ func FuzzRequestBytes(f *testing.F) {
 	})
 }
 
-// rawRequest is a request with a body of any bytes.
+// rawRequest is a request with an arbitrary body.
 type rawRequest struct {
 	kmsg.Request
 	body []byte
@@ -214,18 +214,18 @@ type rawRequest struct {
 
 func (r rawRequest) AppendTo(dst []byte) []byte { return append(dst, r.body...) }
 
-// allocated is how many bytes were ever allocated in this process.
+// allocated returns the cumulative bytes allocated by this process.
 func allocated() int64 {
 	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(sample)
 	return int64(sample[0].Value.Uint64())
 }
 
-// maxAllocated bounds what one request, of n bytes, may cost in all, its answer and the test's own part included.
+// maxAllocated is the allocation limit for a request of n bytes, including its response and the test's overhead.
 func maxAllocated(n int) int64 { return 8<<20 + 128*int64(n) }
 
-// answers sends a request and then ApiVersions. It reports whether that was answered, after the request or (acks=0)
-// instead of it, and fails the test if the connection neither answers nor closes.
+// responds sends a request followed by ApiVersions, and reports whether ApiVersions got a response. The first request
+// may have none (acks=0). The test fails if the connection neither responds nor closes.
 func answers(t *testing.T, c net.Conn, request kmsg.Request) bool {
 	formatter := kmsg.NewRequestFormatter()
 	versions := kmsg.NewPtrApiVersionsRequest()
@@ -260,7 +260,7 @@ func answers(t *testing.T, c net.Conn, request kmsg.Request) bool {
 	}
 }
 
-// checkAnswer decodes an answer as a client would.
+// checkResponse decodes a response as a client would.
 func checkAnswer(t *testing.T, request kmsg.Request, body []byte) {
 	response := request.ResponseKind()
 	response.SetVersion(request.GetVersion())

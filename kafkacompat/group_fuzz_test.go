@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// hastyGroups lets nothing wait for longer than moments, whatever members do.
+// hastyGroups returns options that keep all waits short, regardless of what members request.
 func hastyGroups() group.Options {
 	return group.Options{
 		InitialRebalanceDelay: -1, MinSessionTimeout: time.Millisecond, MaxSessionTimeout: 20 * time.Millisecond,
@@ -19,13 +19,13 @@ func hastyGroups() group.Options {
 	}
 }
 
-// groupKeys are the requests that concern groups.
+// groupKeys are the group-related API keys.
 var groupKeys = []kmsg.Key{
 	kmsg.JoinGroup, kmsg.JoinGroup, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.OffsetCommit,
 	kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.OffsetDelete, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DeleteGroups,
 }
 
-// groupFiller is a filler that remembers what it was answered: half of what it says is true.
+// groupFiller is a filler that remembers the group's state, so that half of its values are valid.
 type groupFiller struct {
 	filler
 	members    []string
@@ -75,7 +75,7 @@ func (f *groupFiller) plausible(request kmsg.Request) {
 	}
 }
 
-// FuzzGroupRequests is FuzzRequests for groups, with members that come and vanish faster than anybody would.
+// FuzzGroupRequests is FuzzRequests for groups, with members that join and vanish unrealistically fast.
 func FuzzGroupRequests(f *testing.F) {
 	for seed := range uint64(6) {
 		f.Add(someChoices(seed, 5000))
@@ -97,7 +97,7 @@ func FuzzGroupRequests(f *testing.F) {
 	})
 }
 
-// learn looks who is in the group.
+// learn records the group's current members.
 func (f *groupFiller) learn(d *door) {
 	host, err := d.front.coordinator("g")
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// groupNode is a node with one shard in memory that can be stopped and started again on the same port.
+// groupNode is a node with one in-memory shard that can be restarted on the same port.
 type groupNode struct {
 	t      *testing.T
 	fs     *vfs.Memory
@@ -34,7 +34,7 @@ type groupNode struct {
 	log    *logtext.Text
 }
 
-// quickGroups lets tests rebalance and expire in moments.
+// quickGroups returns options for fast rebalances and expirations.
 func quickGroups() group.Options {
 	return group.Options{InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond}
 }
@@ -43,7 +43,7 @@ func openGroupNode(t *testing.T, o Options) *groupNode {
 	t.Helper()
 	n := &groupNode{t: t, fs: vfs.NewMemory(), opts: o, log: &logtext.Text{}}
 	n.opts.Logger = slog.New(slog.NewTextHandler(n.log, nil))
-	address, err := loopback.FreeAddresses(1) // to which it can come back
+	address, err := loopback.FreeAddresses(1) // a fixed address, reused after a restart
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func (n *groupNode) serve() {
 	go func() { n.served <- n.door.Serve(n.front.Serve) }()
 }
 
-// closeDoor closes the listener, once.
+// closeListener closes the listener. It is idempotent.
 func (n *groupNode) closeDoor() {
 	if n.door == nil {
 		return
@@ -108,7 +108,7 @@ func (n *groupNode) closeDoor() {
 	n.door = nil
 }
 
-// stop closes everything, in a broker's order.
+// stop closes all components, in the same order as a broker.
 func (n *groupNode) stop() {
 	n.closeDoor()
 	n.front.Close()
@@ -118,7 +118,7 @@ func (n *groupNode) stop() {
 	}
 }
 
-// restart is a restart of the node's process.
+// restart simulates a process restart.
 func (n *groupNode) restart() {
 	n.t.Helper()
 	n.stop()

@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ask sends a request in a version and returns the answer.
+// roundTrip sends a request in the given version and returns the response.
 func ask[R kmsg.Response](t *testing.T, c net.Conn, request kmsg.Request, version int16, response R) R {
 	t.Helper()
 	send(t, c, request, version)
@@ -37,7 +37,7 @@ func joinRequest(groupID, member string, protocols ...string) *kmsg.JoinGroupReq
 	return req
 }
 
-// mustJoin joins as a new member, in one step or two, and returns the answer.
+// mustJoin joins as a new member, in one or two steps, and returns the response.
 func mustJoin(t *testing.T, c net.Conn, version int16, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	t.Helper()
 	resp := ask(t, c, req, version, kmsg.NewPtrJoinGroupResponse())
@@ -64,7 +64,7 @@ func syncRequest(j *kmsg.JoinGroupResponse, groupID string) *kmsg.SyncGroupReque
 	return req
 }
 
-// TestGroupRequestsInEveryVersion: one member's life, in every version of every request.
+// TestGroupRequestsInEveryVersion covers one member's life cycle in every version of every request.
 func TestGroupRequestsInEveryVersion(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -118,7 +118,7 @@ func commitInVersion(t *testing.T, c net.Conn, version int16, name, member strin
 	t.Helper()
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation, req.MemberID = name, 1, member
-	if version == 0 { // it says nothing of members, and so is for groups without
+	if version == 0 { // version 0 has no member id, so it works only for empty groups
 		req.Group, req.MemberID = name+"-without", ""
 	}
 	part := func(partition int32, offset int64, metadata *string) kmsg.OffsetCommitRequestTopicPartition {
@@ -152,7 +152,7 @@ func commitInVersion(t *testing.T, c net.Conn, version int16, name, member strin
 	}
 }
 
-// The metadata of an offset may have 4096 characters, as Java counts them, however many bytes those take.
+// Offset metadata is limited to 4096 Java characters, regardless of their size in bytes.
 func TestOffsetMetadataIsMeasuredInCharacters(t *testing.T) {
 	d := openGroupNode(t, Options{Groups: quickGroups()})
 	d.loaded()
@@ -243,7 +243,7 @@ func fetchInVersion(t *testing.T, c net.Conn, version int16, name string, topic 
 	}
 }
 
-// offsetsText writes the partitions of one group in an answer: partition, offset, epoch, metadata, error.
+// offsetsText formats one group's partitions in a response: partition, offset, epoch, metadata, error.
 func offsetsText(resp *kmsg.OffsetFetchResponse, version int16, at int) string {
 	var b strings.Builder
 	if resp.ErrorCode != none {
@@ -319,7 +319,7 @@ func listInVersion(t *testing.T, c net.Conn, version int16, name string) {
 	}
 }
 
-// TestGroupErrors: what is refused, as it looks in different versions.
+// TestGroupErrors checks rejected requests in different versions.
 func TestGroupErrors(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -347,7 +347,7 @@ func TestGroupErrors(t *testing.T) {
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.MemberID = "g", "x"
-	for version, want := range map[int16]Code{4: unknownMemberID, 5: inconsistentProtocol} { // 5 must say protocol type and name
+	for version, want := range map[int16]Code{4: unknownMemberID, 5: inconsistentProtocol} { // v5 requires protocol type and name
 		if got := ask(t, c, sync, version, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != want || got.MemberAssignment == nil {
 			t.Errorf("v%d: %+v", version, got)
 		}
@@ -380,7 +380,7 @@ func TestGroupErrors(t *testing.T) {
 	}
 }
 
-// TestOffsetDelete: partition by partition.
+// TestOffsetDelete: each partition has its own result.
 func TestOffsetDelete(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -406,7 +406,7 @@ func TestOffsetDelete(t *testing.T) {
 	}
 }
 
-// TestOldRetention: clients of versions 2 to 4 may say how long an offset is kept.
+// TestOldRetention: versions 2 to 4 can set an offset's retention time.
 func TestOldRetention(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	n := openGroupNode(t, Options{Groups: quickGroups(), Now: func() time.Time { return now }})
@@ -424,7 +424,7 @@ func TestOldRetention(t *testing.T) {
 	}
 }
 
-// TestHungMember: a member that is never heard of again loses its place, and a new one gets everything.
+// TestHungMember: a silent member is removed, and a new member gets all partitions.
 func TestHungMember(t *testing.T) {
 	begun := time.Now()
 	var passed atomic.Int64
@@ -436,7 +436,7 @@ func TestHungMember(t *testing.T) {
 	joined := mustJoin(t, c, 9, req)
 	ask(t, c, syncRequest(joined, "g"), 5, kmsg.NewPtrSyncGroupResponse())
 	send(t, late, joinRequest("g", ""), 3)
-	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance }) // it waits for the first
+	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance }) // the new member waits for the hung one
 	passed.Add(int64(11 * time.Second))
 	other := receive(t, late, 3, kmsg.NewPtrJoinGroupResponse())
 	if len(other.Members) != 1 || other.Generation != joined.Generation+1 {
@@ -449,8 +449,8 @@ func TestHungMember(t *testing.T) {
 	}
 }
 
-// TestRestartMidRebalance: members that wait in JoinGroup and in SyncGroup when the node goes down, find their group where
-// it was when it is back: the same ids, the generation that had begun, the answers they waited for.
+// TestRestartMidRebalance: members that wait in JoinGroup or SyncGroup during a restart find their group unchanged: the
+// same member ids, the same generation, and the responses that they were waiting for.
 func TestRestartMidRebalance(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -479,7 +479,7 @@ func TestRestartMidRebalance(t *testing.T) {
 		t.Errorf("the follower: %+v", got)
 	}
 
-	// Once more, while members join.
+	// Restart again while members are joining.
 	send(t, leader, joinRequest("g", a.MemberID), 9)
 	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance })
 	n.restart()
@@ -506,7 +506,8 @@ func (n *groupNode) stateOf(name string) group.State {
 	return d.State
 }
 
-// TestStopWhileMembersWait: a node that stops does not wait for rebalances; who waits is sent to look for the coordinator.
+// TestStopWhileMembersWait: a stopping node does not wait for rebalances; waiting members get an error that makes them
+// find the coordinator again.
 func TestStopWhileMembersWait(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: group.Options{InitialRebalanceDelay: time.Hour, MaxSessionTimeout: 2 * time.Hour}})
 	n.loaded()
@@ -521,7 +522,7 @@ func TestStopWhileMembersWait(t *testing.T) {
 	}
 }
 
-// TestNotCoordinator: without the group's shard a node sends clients elsewhere, in every request.
+// TestNotCoordinator: a node without the group's shard returns NOT_COORDINATOR for every request.
 func TestNotCoordinator(t *testing.T) {
 	d := openDoor(t, Options{})
 	d.node.create("orders", 1)

@@ -9,37 +9,39 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// Every API has a guard, without which no front is made (guards.go). It asks the authorizer what the client may do, before the request's handler
-// runs. What the client may not do it takes out of the request, and adds to the answer as Apache Kafka's broker would (KafkaApis, ControllerApis).
-// So handlers know nothing of permissions, but for Fetch, whose sessions hold more than the request names.
+// Every API has a guard (guards.go); New fails if one is missing. The guard consults the authorizer before the handler
+// runs. It removes unauthorized entries from the request and adds their errors to the response, as Apache Kafka does
+// (KafkaApis, ControllerApis). Handlers therefore contain no authorization logic, except for fetches, whose sessions
+// hold partitions that the request does not name.
 
-// guard says what a client needs for an API.
+// guard defines the authorization that an API requires.
 type guard struct {
-	needs string // in words
+	needs string // description for the documentation
 	ask   func(a *rights, r *kafka.Request) ruling
 }
 
-// ruling is what becomes of a request. The zero ruling lets it pass.
+// ruling is a guard's decision on a request. The zero value passes the request through.
 type ruling struct {
-	answer kafka.Response // the handler does not run
-	closes error          // the connection, for requests that have no answer
+	answer kafka.Response // if set, it is sent and the handler does not run
+	closes error          // if set, closes the connection; for requests that have no response
 	amends func(kafka.Response)
 }
 
-// nobody is asked about an API.
+// unguarded returns the guard of an API that needs no authorization, or whose handler authorizes by itself.
 func nobody(why string) guard { return guard{needs: why} }
 
-// rights asks for the client of one request.
+// accessChecker authorizes the client of one request.
 type rights struct {
 	front *Front
 	to    *authorizer.Authorizer
 	img   *image.Image
 	who   authorizer.Client
 
-	granted authorizer.Decision // the last one that allowed something
+	granted authorizer.Decision // the last decision that allowed an operation
 }
 
-// rightsOf is nil where nobody is asked, because permissions are off. It is for the goroutine that reads requests: a client may log in anew.
+// accessCheckerFor returns nil if authorization is disabled. Call it only on the goroutine that reads requests, because
+// a client may reauthenticate.
 func (f *Front) rightsOf(c *kafka.Conn) *rights {
 	to := f.authorizer
 	if to == nil || !to.Settings().On {
@@ -48,12 +50,12 @@ func (f *Front) rightsOf(c *kafka.Conn) *rights {
 	return &rights{front: f, to: to, img: f.node.Image(), who: authorizer.Client{Principal: c.Principal(), Address: c.RemoteAddr().Addr(), Listener: c.Listener()}}
 }
 
-// guarded puts guards before the handlers of a table.
+// guarded wraps each handler of an API table with its guard.
 func (f *Front) guarded(apis []kafka.API) ([]kafka.API, error) {
 	for i := range apis {
 		g, known := guards[apis[i].Key]
 		if !known {
-			return nil, fmt.Errorf("%s has no guard: who may use it?", apis[i].Key.Name())
+			return nil, fmt.Errorf("API %s has no authorization guard", apis[i].Key.Name())
 		}
 		if g.ask != nil {
 			apis[i].Handle = f.guard(g, apis[i].Handle)
@@ -92,7 +94,7 @@ func (a *rights) may(o image.Operation, t image.ResourceType, name string) bool 
 	return a.allows(a.to.Ask(a.img, a.who, o, t, name))
 }
 
-// allows keeps a decision for the audit log.
+// allows returns the outcome of a decision and keeps an allowing one for the audit log.
 func (a *rights) allows(d authorizer.Decision) bool {
 	if d.Allowed {
 		a.granted = d
@@ -100,7 +102,7 @@ func (a *rights) allows(d authorizer.Decision) bool {
 	return d.Allowed
 }
 
-// sees is may for what is only left out of an answer.
+// authorizeSilently is like authorize, but does not log denials. It is used to filter responses.
 func (a *rights) sees(o image.Operation, t image.ResourceType, name string) bool {
 	return a.to.Sees(a.img, a.who, o, t, name)
 }
@@ -113,7 +115,7 @@ func (a *rights) seesCluster(o image.Operation) bool {
 	return a.allows(a.to.Settings().Decide(a.img, a.who, o, image.ClusterResource, image.ClusterName))
 }
 
-// topic is what rules call a topic that Kafka's clients name so: its own name.
+// topic maps a Kafka topic name to the topic's canonical name, which ACLs use.
 func (a *rights) topic(name string) string {
 	if t, ok := a.img.Resolve(name); ok {
 		if known, ok := t.KafkaName(); ok && known == name {
@@ -123,12 +125,12 @@ func (a *rights) topic(name string) string {
 	return name
 }
 
-// operations are what the client may do with a resource, as answers tell it.
+// operations returns the client's authorized operations on a resource, as a bit field for responses.
 func (a *rights) operations(t image.ResourceType, name string) int32 {
 	return a.to.Settings().Operations(a.img, a.who, t, name)
 }
 
-// clusterOperations are none for a client that may not describe the cluster.
+// clusterOperations returns the client's authorized cluster operations, or none if it may not describe the cluster.
 func (a *rights) clusterOperations() int32 {
 	if !a.cluster(image.DescribeOp) {
 		return 0
@@ -136,10 +138,11 @@ func (a *rights) clusterOperations() int32 {
 	return a.operations(image.ClusterResource, image.ClusterName)
 }
 
-// entry says whether the client may do something with what one entry of a request is about.
+// entryCheck reports whether the client is authorized for one entry of a request.
 type entry func(a *rights, e reflect.Value) bool
 
-// onTopic is for entries with a topic's name or id, or both, which need not agree. What names no topic the handler refuses.
+// onTopic checks entries with a topic name, a topic id, or both, which may refer to different topics. The handler
+// rejects entries that identify no topic.
 func onTopic(o image.Operation) entry {
 	return func(a *rights, e reflect.Value) bool {
 		if name, known := a.topicByID(e); known && !a.may(o, image.TopicResource, name) {
@@ -167,19 +170,21 @@ func (a *rights) topicByName(e reflect.Value) (name string, known bool) {
 	return a.topic(field.String()), true
 }
 
-// named is for entries that are names.
+// named checks entries that are plain resource names.
 func named(o image.Operation, t image.ResourceType) entry {
 	return func(a *rights, e reflect.Value) bool { return a.may(o, t, e.String()) }
 }
 
-// onEach takes entries out of a list of the request, which the answer has by the same name.
+// onEach removes unauthorized entries from a list field of the request, and adds their errors to the response field of
+// the same name.
 func onEach(needs, list string, code Code, may entry) guard {
 	return guard{needs, func(a *rights, r *kafka.Request) ruling {
 		return refusal{code: code}.entries(r.Body, list, a.take(r.Body, list, may))
 	}}
 }
 
-// take takes out of a list, of a request or of a part of one, what the client may not do, and returns it. An empty list stays, and not null, which may mean everything.
+// removeDenied removes the unauthorized entries from a list field of a request, or of a part of one, and returns them.
+// An emptied list stays non-nil, because null may mean all resources.
 func (a *rights) take(request any, list string, may entry) (refused reflect.Value) {
 	asked := reflect.ValueOf(request).Elem().FieldByName(list)
 	refused, left := reflect.Zero(asked.Type()), asked

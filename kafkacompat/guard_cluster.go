@@ -40,7 +40,7 @@ func guardAlterUsers(a *rights, r *kafka.Request) ruling {
 	return ruling{answer: resp}
 }
 
-// guardAlterLogDirs answers for the topics of all directories in one list.
+// guardAlterLogDirs returns the denied topics of all directories in one list.
 func guardAlterLogDirs(a *rights, r *kafka.Request) ruling {
 	if a.cluster(image.Alter) {
 		return ruling{}

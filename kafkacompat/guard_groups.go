@@ -20,7 +20,7 @@ func guardFindCoordinator(a *rights, r *kafka.Request) ruling {
 	case transactionCoordinator:
 		kind, code = image.TransactionalIDResource, transactionalIDRefused
 	default:
-		return ruling{} // there are no others
+		return ruling{} // the handler rejects other types
 	}
 	if req.Version >= 4 {
 		return onEach("", "CoordinatorKeys", code, named(image.DescribeOp, kind)).ask(a, r)
@@ -39,7 +39,7 @@ func guardJoinGroup(a *rights, r *kafka.Request) ruling {
 	return ruling{answer: joinGroupResponse(req.Version, group.Joined{Err: faultf(groupRefused, "group %.100q: %s", req.Group, notAllowed)})}
 }
 
-// guardOffsetFetch leaves topics out that the client may not see, where the request names none.
+// guardOffsetFetch omits unauthorized topics from the response if the request names no topics.
 func guardOffsetFetch(a *rights, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
 	if req.Version < 8 {
@@ -118,7 +118,7 @@ func guardConsumerHeartbeat(a *rights, r *kafka.Request) ruling {
 	return a.subscribes(req, req.Group, req.SubscribedTopicNames)
 }
 
-// viewer is a client as a group knows it: a regular expression matches the topics that the client may describe.
+// viewer represents a client in a group: its regular expression matches only topics that it may describe.
 type viewer struct {
 	front *Front
 	who   authorizer.Client
@@ -129,7 +129,7 @@ func (v viewer) Sees(topic string) bool {
 	return a.seesTopic(topic)
 }
 
-// subscribes asks for a member of a group that names topics.
+// authorizeSubscription authorizes a group member and the topics that it subscribes to by name.
 func (a *rights) subscribes(req kmsg.Request, group string, topics []string) ruling {
 	if !a.may(image.Read, image.GroupResource, group) {
 		return ruling{answer: refusal{code: groupRefused, top: true}.answer(req)}
@@ -142,7 +142,7 @@ func (a *rights) subscribes(req kmsg.Request, group string, topics []string) rul
 	return ruling{}
 }
 
-// guardConsumerGroupDescribe refuses to show a group that has topics which the client may not see.
+// guardConsumerGroupDescribe denies a group that has topics which the client may not describe.
 func guardConsumerGroupDescribe(a *rights, r *kafka.Request) ruling {
 	return all("", onEach("", "Groups", groupRefused, named(image.DescribeOp, image.GroupResource)).ask, func(a *rights, r *kafka.Request) ruling {
 		tells := r.Body.(*kmsg.ConsumerGroupDescribeRequest).IncludeAuthorizedOperations
@@ -181,5 +181,5 @@ func (a *rights) seesTopic(name string) bool {
 	return a.sees(image.DescribeOp, image.TopicResource, a.topic(name))
 }
 
-// hasHiddenTopics is said in Kafka's own words.
+// hasHiddenTopics is Kafka's wording.
 const hasHiddenTopics = "The group has described topic(s) that the client is not authorized to describe."

@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// mayShare says whether the client may be a member of a share group. Requests of members ask for themselves: the partitions of a session are not in them.
+// authorizeShareGroup checks that the client may be a member of a share group. The handlers call it, because a
+// session's partitions are not in the request.
 func (a *rights) mayShare(group *string) error {
 	if a == nil || a.may(image.Read, image.GroupResource, deref(group)) {
 		return nil
@@ -18,7 +19,7 @@ func (a *rights) mayShare(group *string) error {
 	return faultf(groupRefused, "group %.100q: %s", deref(group), notAllowed)
 }
 
-// mayShareFrom is topicWithID for a topic that the client has to read.
+// authorizeShareTopic is topicWithID plus a check that the client may read the topic.
 func (a *rights) mayShareFrom(img *image.Image, id image.UUID) (*image.Topic, error) {
 	topic, err := topicWithID(img, id)
 	if a == nil || err != nil {
@@ -35,7 +36,7 @@ func guardShareHeartbeat(a *rights, r *kafka.Request) ruling {
 	return a.subscribes(req, req.GroupID, req.SubscribedTopicNames)
 }
 
-// guardShareGroupDescribe refuses to show a group that has topics which the client may not see.
+// guardShareGroupDescribe denies a group that has topics which the client may not describe.
 func guardShareGroupDescribe(a *rights, r *kafka.Request) ruling {
 	return all("", onEach("", "GroupIDs", groupRefused, named(image.DescribeOp, image.GroupResource)).ask, func(a *rights, r *kafka.Request) ruling {
 		tells := r.Body.(*kmsg.ShareGroupDescribeRequest).IncludeAuthorizedOperations
@@ -61,7 +62,7 @@ func guardShareGroupDescribe(a *rights, r *kafka.Request) ruling {
 	}).ask(a, r)
 }
 
-// guardShareOffsets leaves topics out that the client may not see, where the request names none.
+// guardShareOffsets omits unauthorized topics from the response if the request names no topics.
 func guardShareOffsets(a *rights, r *kafka.Request) ruling {
 	return all("", onEach("", "Groups", groupRefused, func(a *rights, e reflect.Value) bool {
 		return a.may(image.DescribeOp, image.GroupResource, e.FieldByName("GroupID").String())

@@ -28,7 +28,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// openGuarded is a node on which only User:root may do everything.
+// openGuarded starts a node with authorization enabled and User:root as the only super user.
 func openGuarded(t *testing.T) *door {
 	t.Helper()
 	a := authorizer.New(authorizer.Options{})
@@ -36,7 +36,7 @@ func openGuarded(t *testing.T) *door {
 	return openNode(t, Options{Authorizer: a, Lending: &lender{}, RequestTimeout: time.Second, MaxFetchWait: 10 * time.Millisecond, Groups: hastyGroups()})
 }
 
-// dialAs connects as somebody.
+// dialAs connects with the given principal.
 func (d *door) dialAs(who string) (net.Conn, error) {
 	d.dialing.Lock()
 	defer d.dialing.Unlock()
@@ -56,7 +56,7 @@ func (d *door) as(t *testing.T, who string) net.Conn {
 	return c
 }
 
-// allow adds rules, each as "alice Read Topic orders".
+// allow adds ACLs, each in the form "alice Read Topic orders".
 func (d *door) allow(rules ...string) { d.node.allow(rules...) }
 
 func (n *testNode) allow(rules ...string) {
@@ -76,10 +76,10 @@ func (n *testNode) allow(rules ...string) {
 	}
 }
 
-// refusals are the codes with which a client is told that it may not do something.
+// authorizationCodes are the error codes of authorization failures.
 var refusals = []Code{topicRefused, groupRefused, clusterRefused, transactionalIDRefused}
 
-// name fills a request so that each of its lists has one entry, about what exists.
+// name fills a request so that each of its lists has one entry that names an existing resource.
 func name(v reflect.Value, field string, topic *image.Topic) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -112,7 +112,7 @@ func name(v reflect.Value, field string, topic *image.Topic) {
 	}
 }
 
-// codes are all that an answer has.
+// codes collects all error codes in a response.
 func codes(v reflect.Value) (found []Code) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -131,7 +131,8 @@ func codes(v reflect.Value) (found []Code) {
 	return found
 }
 
-// exchange sends a request and then ApiVersions. It returns the codes of the answer, and whether the connection is still open.
+// exchange sends a request followed by ApiVersions. It returns the response's error codes and whether the connection is
+// still open.
 func exchange(t *testing.T, c net.Conn, request kmsg.Request) (found []Code, open bool) {
 	t.Helper()
 	f := kmsg.NewRequestFormatter()
@@ -159,18 +160,18 @@ func exchange(t *testing.T, c net.Conn, request kmsg.Request) (found []Code, ope
 	}
 }
 
-// openToAll are the requests that nobody is refused. What a client may not see the lists of the last three leave out.
+// openToAll are the APIs that are never denied. The last three filter their results instead.
 var openToAll = []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken,
 	kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken, kmsg.DescribeCluster, kmsg.ListGroups, kmsg.ListTransactions}
 
-// TestEveryHandlerAsks: in every version of every API, who has no permission is refused, and a super user is not.
+// TestEveryAPIIsAuthorized: in every version of every API, a client without ACLs is denied and a super user is not.
 func TestEveryHandlerAsks(t *testing.T) {
 	d := openGuarded(t)
 	topic := d.node.create("orders", 1)
 	nobody, root := d.as(t, "User:nobody"), d.as(t, "User:root")
 	served(d.front, func(row kafka.API, version int16, request kmsg.Request) {
 		if row.Key == kmsg.DescribeLogDirs && version < 3 {
-			return // the answer has no place for a code, and is empty
+			return // the response is empty and has no error code field
 		}
 		name(reflect.ValueOf(request).Elem(), "", topic)
 		found, open := exchange(t, nobody, request)
@@ -180,7 +181,7 @@ func TestEveryHandlerAsks(t *testing.T) {
 			nobody = d.as(t, "User:nobody")
 		}
 		if found, open := exchange(t, root, request); !open {
-			root = d.as(t, "User:root") // something else is wrong with the request
+			root = d.as(t, "User:root") // the request failed for another reason
 		} else if slices.ContainsFunc(found, func(c Code) bool { return slices.Contains(refusals, c) }) {
 			t.Errorf("%s v%d: codes %v for a super user", row.Key.Name(), version, found)
 		}
@@ -190,7 +191,7 @@ func TestEveryHandlerAsks(t *testing.T) {
 	})
 }
 
-// TestEveryRequestWithPermissions is TestEveryRequest for a client that may do some of it.
+// TestEveryRequestWithACLs is TestEveryRequest for a partially authorized client.
 func TestEveryRequestWithPermissions(t *testing.T) {
 	for seed := range uint64(4) {
 		d := openGuarded(t)
@@ -210,13 +211,13 @@ func TestEveryRequestWithPermissions(t *testing.T) {
 	}
 }
 
-// franzAs is an unmodified client that comes as somebody.
+// franzAs returns an unmodified franz-go client with the given principal.
 func franzAs(t *testing.T, d *door, who string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	return franz(t, d, append(opts, kgo.DisableClientMetrics(), kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return d.dialAs(who) }))...)
 }
 
-// TestRulesOfAnAdministrator: what franz-go's administrator allows is allowed from then on, and what it takes away is not.
+// TestAdminClientManagesACLs: ACLs that franz-go's admin client creates or deletes take effect immediately.
 func TestRulesOfAnAdministrator(t *testing.T) {
 	d := openGuarded(t)
 	d.node.create("orders", 1)
@@ -248,12 +249,12 @@ func TestRulesOfAnAdministrator(t *testing.T) {
 	}
 }
 
-// TestPartialAnswers: of what a request names, each part is answered for itself.
+// TestPartialAuthorization: each entry of a request is authorized independently.
 func TestPartialAnswers(t *testing.T) {
 	d := openGuarded(t)
 	d.node.create("orders", 1)
 	d.node.create("hidden", 1)
-	d.node.create("%RETRY%billing", 1) // which Kafka's clients call retry.billing
+	d.node.create("%RETRY%billing", 1) // Kafka name: retry.billing
 	d.allow("alice Read Topic orders", "alice Describe Group billing", "alice Read Topic %RETRY%billing")
 	alice := d.as(t, "User:alice")
 
@@ -292,7 +293,8 @@ func TestPartialAnswers(t *testing.T) {
 	}
 }
 
-// TestRefusedTopicsAreNotDescribed: neither when the guard leaves no topic in a request, nor when a name comes with another id.
+// TestDeniedTopicsAreNotDescribed covers a request from which the guard removes all topics, and a name combined with
+// another topic's id.
 func TestRefusedTopicsAreNotDescribed(t *testing.T) {
 	d := openGuarded(t)
 	mine := d.node.create("mine", 1)
@@ -311,7 +313,8 @@ func TestRefusedTopicsAreNotDescribed(t *testing.T) {
 	}
 }
 
-// TestExpressionsMatchWhatMayBeSeen: a member is assigned the topics that it may describe, and a new rule holds from its next heartbeat on.
+// TestRegexMatchesOnlyAuthorizedTopics: a member is assigned only topics that it may describe, and a new ACL applies
+// from its next heartbeat.
 func TestExpressionsMatchWhatMayBeSeen(t *testing.T) {
 	a := authorizer.New(authorizer.Options{})
 	a.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:ANONYMOUS"}})
@@ -336,7 +339,7 @@ func TestExpressionsMatchWhatMayBeSeen(t *testing.T) {
 	}
 }
 
-// TestDelegationTokensAreDisabled: so a user is told, who has logged in.
+// TestDelegationTokensAreDisabled: an authenticated user gets DELEGATION_TOKEN_AUTH_DISABLED.
 func TestDelegationTokensAreDisabled(t *testing.T) {
 	c := openGuarded(t).as(t, "User:alice")
 	r := ask(t, c, kmsg.NewPtrCreateDelegationTokenRequest(), 3, kmsg.NewPtrCreateDelegationTokenResponse())
@@ -345,7 +348,7 @@ func TestDelegationTokensAreDisabled(t *testing.T) {
 	}
 }
 
-// TestShareSessionsGoByRulesAndQuotas: also for the partitions that a request does not name.
+// TestShareSessionsEnforceACLsAndQuotas includes session partitions that a request does not list.
 func TestShareSessionsGoByRulesAndQuotas(t *testing.T) {
 	a, limits := authorizer.New(authorizer.Options{}), stoppedLimits()
 	d := openNode(t, Options{Authorizer: a, Quotas: limits, Lending: &lender{}})
@@ -362,7 +365,7 @@ func TestShareSessionsGoByRulesAndQuotas(t *testing.T) {
 		{Entity: image.QuotaEntity{User: image.QuotaOf("alice")}, Limits: []controller.LimitChange{{Name: controller.ConsumerByteRate, Value: 100}}},
 	}})
 	fetch(1, "0-0×1")
-	if limits.Take(d.node.Image(), quota.Client{User: "alice"}, controller.ConsumerByteRate, 1000) == 0 { // a window's worth, which is free
+	if limits.Take(d.node.Image(), quota.Client{User: "alice"}, controller.ConsumerByteRate, 1000) == 0 { // one window's worth is not throttled
 		t.Error("the record does not count for the quota")
 	}
 	d.allow("alice Read Group billing")

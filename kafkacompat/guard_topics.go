@@ -19,13 +19,14 @@ func guardProduce(a *rights, r *kafka.Request) ruling {
 	} else {
 		next = inTopics(image.Write)(a, r)
 	}
-	if req.Acks == 0 && (next.answer != nil || next.amends != nil) { // all that such a producer can notice
-		return ruling{closes: faultf(topicRefused, "a producer without acks: %s", notAllowed)}
+	if req.Acks == 0 && (next.answer != nil || next.amends != nil) { // with acks=0, a closed connection is the only way to report the error
+		return ruling{closes: faultf(topicRefused, "produce with acks=0: %s", notAllowed)}
 	}
 	return next
 }
 
-// mayRead says whether a fetch may read a topic. err is why there is none, which is only told to who may know.
+// authorizeRead checks that a fetch may read a topic. err is the topic lookup error, which only authorized clients
+// receive.
 func (x *fetch) mayRead(img *image.Image, topic *image.Topic, p *fetching, err error) error {
 	a := x.rights
 	if a == nil {
@@ -35,7 +36,7 @@ func (x *fetch) mayRead(img *image.Image, topic *image.Topic, p *fetching, err e
 	if topic != nil {
 		name = topic.Name
 	}
-	if name == "" { // an id that nobody knows
+	if name == "" { // unknown topic id
 		return err
 	}
 	a.img = img
@@ -43,7 +44,7 @@ func (x *fetch) mayRead(img *image.Image, topic *image.Topic, p *fetching, err e
 		return err
 	}
 	if p.told != topicRefused {
-		a.may(image.Read, image.TopicResource, name) // which makes a note of it, once for each time that the client asks
+		a.may(image.Read, image.TopicResource, name) // logs the denial, once each time the client requests the partition
 	}
 	return faultf(topicRefused, "topic %.100q: %s", name, notAllowed)
 }
@@ -59,7 +60,7 @@ func guardMetadata(a *rights, r *kafka.Request) ruling {
 	uncreated := a.take(req, "Topics", a.creates(req))
 	return ruling{amends: func(answer kafka.Response) {
 		resp := answer.(*kmsg.MetadataResponse)
-		if !whole && len(req.Topics) == 0 { // which means all of them in version 0
+		if !whole && len(req.Topics) == 0 { // in version 0, an empty list means all topics
 			resp.Topics = []kmsg.MetadataResponseTopic{}
 		}
 		if whole {
@@ -80,7 +81,7 @@ func guardMetadata(a *rights, r *kafka.Request) ruling {
 	}}
 }
 
-// creates says of topics that a request would create whether the client may do so.
+// canAutoCreate returns a check that the client may create the topics that a request would auto-create.
 func (a *rights) creates(req *kmsg.MetadataRequest) entry {
 	creating := !a.front.options().NoAutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation)
 	return func(a *rights, e reflect.Value) bool {
@@ -117,7 +118,7 @@ func guardCreateTopics(a *rights, r *kafka.Request) ruling {
 	}}
 }
 
-// guardDeleteTopics tells the names of topics, of which a request has the ids, only to who may know them.
+// guardDeleteTopics reveals the name of a topic requested by id only to clients that may describe it.
 func guardDeleteTopics(a *rights, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.DeleteTopicsRequest)
 	if a.seesCluster(image.Delete) {
@@ -162,11 +163,12 @@ func guardLeaderEpochs(a *rights, r *kafka.Request) ruling {
 	return inTopics(image.DescribeOp)(a, r)
 }
 
-// guardTopicPartitions names the topics that the client may see where a request asks for all: a page must not end with another one's name.
+// guardTopicPartitions replaces a request for all topics by the topics that the client may describe, so that a cursor
+// never reveals another topic's name.
 func guardTopicPartitions(a *rights, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.DescribeTopicPartitionsRequest)
 	if len(req.Topics) > 0 {
-		if c := req.Cursor; c != nil { // what lies before it was told already
+		if c := req.Cursor; c != nil { // earlier pages covered the topics before the cursor
 			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic < c.Topic })
 		}
 		return all("", inTopics(image.DescribeOp), describeTheRest).ask(a, r)
@@ -189,7 +191,7 @@ func namesCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	return slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == req.Cursor.Topic })
 }
 
-// describeTheRest answers by itself if no topic is left: the handler would take that for all topics.
+// describeTheRest responds directly if no topic is left, because the handler would treat an empty list as all topics.
 func describeTheRest(a *rights, r *kafka.Request) ruling {
 	if len(r.Body.(*kmsg.DescribeTopicPartitionsRequest).Topics) == 0 {
 		return ruling{answer: kmsg.NewPtrDescribeTopicPartitionsResponse()}

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// guardInitProducerID: an idempotent producer says only later what it writes to.
+// guardInitProducerID accepts Write on any topic for an idempotent producer, whose topics are not known yet.
 func guardInitProducerID(a *rights, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.InitProducerIDRequest)
 	switch id := req.TransactionalID; {
@@ -21,7 +21,8 @@ func guardInitProducerID(a *rights, r *kafka.Request) ruling {
 	return ruling{}
 }
 
-// guardAddPartitions: one partition that is refused keeps them all out. From version 4 on brokers ask, for producers that they know.
+// guardAddPartitions rejects all partitions if one is denied. Since version 4, brokers send the request on behalf of
+// producers.
 func guardAddPartitions(a *rights, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.AddPartitionsToTxnRequest)
 	if req.Version >= 4 {

@@ -10,16 +10,16 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// guards says of every API what a client needs for it. docs/security.md follows from it.
+// guards lists the authorization that each API requires. docs/security.md is derived from it.
 var guards = map[kmsg.Key]guard{
-	kmsg.ApiVersions:      nobody("nothing: clients ask it before they log in"),
-	kmsg.SASLHandshake:    nobody("nothing: it begins a login"),
-	kmsg.SASLAuthenticate: nobody("nothing: it is a login"),
+	kmsg.ApiVersions:      nobody("none: sent before authentication"),
+	kmsg.SASLHandshake:    nobody("none: starts authentication"),
+	kmsg.SASLAuthenticate: nobody("none: performs authentication"),
 
 	kmsg.Produce:                 {"Write on the topics; Write on the transactional id", guardProduce},
-	kmsg.Fetch:                   nobody("Read on the topics"), // asked in fetch.go: the partitions of its session are not in the request
+	kmsg.Fetch:                   nobody("Read on the topics"), // checked in fetch.go: the session's partitions are not in the request
 	kmsg.ListOffsets:             onEach("Describe on the topics", "Topics", topicRefused, onTopic(image.DescribeOp)),
-	kmsg.Metadata:                {"Describe on the topics, Create on the cluster or on those that it creates", guardMetadata},
+	kmsg.Metadata:                {"Describe on the topics; to auto-create topics, Create on the cluster or on those topics", guardMetadata},
 	kmsg.CreateTopics:            {"Create on the cluster or on the topics; DescribeConfigs on the topics to see their configs", guardCreateTopics},
 	kmsg.DeleteTopics:            {"Delete on the cluster or on the topics", guardDeleteTopics},
 	kmsg.DeleteRecords:           onEach("Delete on the topics", "Topics", topicRefused, onTopic(image.Delete)),
@@ -36,29 +36,29 @@ var guards = map[kmsg.Key]guard{
 	kmsg.OffsetCommit:           all("Read on the group and on the topics", onGroup(image.Read, false), inTopics(image.Read)),
 	kmsg.OffsetFetch:            {"Describe on the groups and on the topics", guardOffsetFetch},
 	kmsg.OffsetDelete:           all("Delete on the group, Read on the topics", onGroup(image.Delete, true), inTopics(image.Read)),
-	kmsg.ListGroups:             {"Describe on the cluster, or on those groups that are listed", guardListGroups},
+	kmsg.ListGroups:             {"Describe on the cluster, or on each listed group", guardListGroups},
 	kmsg.DescribeGroups:         {"Describe on the groups", guardDescribeGroups},
 	kmsg.DeleteGroups:           onEach("Delete on the groups", "Groups", groupRefused, named(image.Delete, image.GroupResource)),
-	kmsg.ConsumerGroupHeartbeat: {"Read on the group, Describe on the topics that it subscribes to by name", guardConsumerHeartbeat},
+	kmsg.ConsumerGroupHeartbeat: {"Read on the group, Describe on the topics subscribed to by name", guardConsumerHeartbeat},
 	kmsg.ConsumerGroupDescribe:  {"Describe on the groups and on their topics", guardConsumerGroupDescribe},
 
-	kmsg.ShareGroupHeartbeat:       {"Read on the group, Describe on the topics that it subscribes to by name", guardShareHeartbeat},
+	kmsg.ShareGroupHeartbeat:       {"Read on the group, Describe on the topics subscribed to by name", guardShareHeartbeat},
 	kmsg.ShareGroupDescribe:        {"Describe on the groups and on their topics", guardShareGroupDescribe},
-	kmsg.ShareFetch:                nobody("Read on the group and on the topics"), // asked in share_fetch.go: the partitions of its session are not in the request
-	kmsg.ShareAcknowledge:          nobody("Read on the group and on the topics"), // asked in share_acknowledge.go, as for ShareFetch, which acknowledges, too
+	kmsg.ShareFetch:                nobody("Read on the group and on the topics"), // checked in share_fetch.go: the session's partitions are not in the request
+	kmsg.ShareAcknowledge:          nobody("Read on the group and on the topics"), // checked in share_acknowledge.go, which ShareFetch also uses
 	kmsg.DescribeShareGroupOffsets: {"Describe on the groups and on the topics", guardShareOffsets},
 	kmsg.AlterShareGroupOffsets:    all("Read on the group and on the topics", onGroup(image.Read, true), inTopics(image.Read)),
 	kmsg.DeleteShareGroupOffsets:   all("Delete on the group, Read on the topics", onGroup(image.Delete, true), inTopics(image.Read)),
 
 	kmsg.InitProducerID:     {"Write on the transactional id; without one IdempotentWrite on the cluster, or Write on any topic", guardInitProducerID},
-	kmsg.AddPartitionsToTxn: {"Write on the transactional id and on the topics; from version 4 on ClusterAction on the cluster", guardAddPartitions},
+	kmsg.AddPartitionsToTxn: {"Write on the transactional id and on the topics; since version 4, ClusterAction on the cluster", guardAddPartitions},
 	kmsg.AddOffsetsToTxn:    all("Write on the transactional id, Read on the group", onTransactionalID(true), onGroup(image.Read, true)),
 	kmsg.EndTxn:             all("Write on the transactional id", onTransactionalID(true)),
 	kmsg.TxnOffsetCommit: all("Write on the transactional id, Read on the group and on the topics", onTransactionalID(false), onGroup(image.Read, false),
 		inTopics(image.Read)),
 	kmsg.WriteTxnMarkers:      onCluster(false, image.Alter, image.ClusterAction),
-	kmsg.DescribeTransactions: {"Describe on the transactional ids, and on the topics that are shown", guardDescribeTransactions},
-	kmsg.ListTransactions:     {"Describe on those transactional ids that are listed", guardListTransactions},
+	kmsg.DescribeTransactions: {"Describe on the transactional ids and on each listed topic", guardDescribeTransactions},
+	kmsg.ListTransactions:     {"Describe on each listed transactional id", guardListTransactions},
 
 	kmsg.DescribeConfigs:         onResources("DescribeConfigs", image.DescribeConfigs),
 	kmsg.AlterConfigs:            onResources("AlterConfigs", image.AlterConfigs),
@@ -72,12 +72,12 @@ var guards = map[kmsg.Key]guard{
 	kmsg.DeleteACLs:                   onCluster(false, image.Alter),
 	kmsg.DescribeUserSCRAMCredentials: onCluster(true, image.DescribeOp),
 	kmsg.AlterUserSCRAMCredentials:    {"Alter on the cluster", guardAlterUsers},
-	kmsg.CreateDelegationToken:        nobody("nothing: all are refused"),
-	kmsg.RenewDelegationToken:         nobody("nothing: all are refused"),
-	kmsg.ExpireDelegationToken:        nobody("nothing: all are refused"),
-	kmsg.DescribeDelegationToken:      nobody("nothing: there are none"),
+	kmsg.CreateDelegationToken:        nobody("none: always rejected"),
+	kmsg.RenewDelegationToken:         nobody("none: always rejected"),
+	kmsg.ExpireDelegationToken:        nobody("none: always rejected"),
+	kmsg.DescribeDelegationToken:      nobody("none: always rejected"),
 
-	kmsg.DescribeCluster:            {"nothing; Describe on the cluster to see what it may do there", guardDescribeCluster},
+	kmsg.DescribeCluster:            {"none; Describe on the cluster to see the authorized operations", guardDescribeCluster},
 	kmsg.DescribeQuorum:             onCluster(true, image.DescribeOp),
 	kmsg.DescribeLogDirs:            onCluster(true, image.DescribeOp),
 	kmsg.AlterReplicaLogDirs:        {"Alter on the cluster", guardAlterLogDirs},
@@ -90,10 +90,10 @@ var guards = map[kmsg.Key]guard{
 	kmsg.RemoveRaftVoter:            onCluster(true, image.Alter),
 }
 
-// asker is a part of what a guard asks.
+// guardStep is one authorization check of a guard.
 type asker func(a *rights, r *kafka.Request) ruling
 
-// all asks one thing after the other, until the whole request is refused.
+// all runs the steps in order, until one denies the whole request.
 func all(needs string, asks ...asker) guard {
 	return guard{needs, func(a *rights, r *kafka.Request) ruling {
 		var amends []func(kafka.Response)
@@ -123,7 +123,7 @@ func all(needs string, asks ...asker) guard {
 	}}
 }
 
-// onCluster is for what needs one of some permissions on the cluster. top says that a refusal names nothing of the request.
+// onCluster requires any one of the operations on the cluster. With top set, a denial has only a top-level error.
 func onCluster(top bool, operations ...image.Operation) guard {
 	var names []string
 	for _, o := range operations {
@@ -143,7 +143,7 @@ func onCluster(top bool, operations ...image.Operation) guard {
 	}}
 }
 
-// onGroup asks about the one group of a request.
+// onGroup authorizes the single group of a request.
 func onGroup(o image.Operation, top bool) asker {
 	return func(a *rights, r *kafka.Request) ruling {
 		name := reflect.ValueOf(r.Body).Elem().FieldByName("Group")
@@ -157,7 +157,7 @@ func onGroup(o image.Operation, top bool) asker {
 	}
 }
 
-// onTransactionalID asks about the one transactional id of a request.
+// onTransactionalID authorizes the single transactional id of a request.
 func onTransactionalID(top bool) asker {
 	return func(a *rights, r *kafka.Request) ruling {
 		if a.may(image.Write, image.TransactionalIDResource, reflect.ValueOf(r.Body).Elem().FieldByName("TransactionalID").String()) {
@@ -167,10 +167,11 @@ func onTransactionalID(top bool) asker {
 	}
 }
 
-// inTopics takes topics out of a request, and answers for them.
+// inTopics removes unauthorized topics from a request and adds their errors to the response.
 func inTopics(o image.Operation) asker { return onEach("", "Topics", topicRefused, onTopic(o)).ask }
 
-// onResources is for requests about configs: those of topics and groups are their own, and all others the cluster's.
+// onResources guards config requests. Topic and group configs are authorized on that resource, all others on the
+// cluster.
 func onResources(operation string, o image.Operation) guard {
 	of := func(code Code, t image.ResourceType, kinds ...kmsg.ConfigResourceType) asker {
 		return onEach("", "Resources", code, func(a *rights, e reflect.Value) bool {
@@ -187,10 +188,10 @@ func onResources(operation string, o image.Operation) guard {
 				}
 				return a.may(o, t, name)
 			}
-			return true // the handler refuses what is unknown
+			return true // the handler rejects unknown types
 		}).ask
 	}
-	return all(operation+" on the topics, on the groups, and for nodes on the cluster",
+	return all(operation+" on the topics or groups, or on the cluster for broker configs",
 		of(topicRefused, image.TopicResource, kmsg.ConfigResourceTypeTopic),
 		of(groupRefused, image.GroupResource, kmsg.ConfigResourceTypeGroupConfig),
 		of(clusterRefused, image.ClusterResource, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics))

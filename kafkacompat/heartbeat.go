@@ -9,10 +9,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Heartbeat, v0-v4: a member is alive, and learns whether it must join again.
+// Heartbeat, v0-v4: keeps a member's session alive and signals when it must rejoin.
 //
-// v3 static members (KIP-345); v4 flexible. v1, v2 throttle times only. While the coordinator loads, all is well, as in Kafka:
-// a member could do nothing about it.
+// v3 static members (KIP-345); v4 flexible. v1 and v2 change only throttling. While the coordinator is loading,
+// heartbeats succeed, as in Kafka: a member could not act on the error.
 
 func (f *Front) heartbeat(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.HeartbeatRequest)

@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// IncrementalAlterConfigs, v0-v1: changes of topics', groups' and running nodes' configs, each resource for itself and all or nothing
-// (KIP-339): set, delete, append to a list and subtract from one.
+// IncrementalAlterConfigs, v0-v1 (KIP-339): sets, deletes, appends to or subtracts from configs of topics, groups and
+// running nodes. Each resource is changed atomically and independently.
 //
 // v1 flexible.
 

@@ -12,14 +12,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// InitProducerId, v0-v5: a producer id. With a transactional id it is that id's, with an epoch that fences its producers before, whose
-// transaction is aborted if it is still under way. Without one it is always a fresh id with epoch 0, as Kafka does even when the request
-// carries an old one.
+// InitProducerId, v0-v5: assigns a producer id. With a transactional id, it returns that id's producer id and a new
+// epoch, which fences earlier producers and aborts their ongoing transaction. Without one, it always returns a new id
+// with epoch 0, even if the request carries an old id, as Kafka does.
 //
-// v2 flexible; v3 a producer that goes on after an error says who it was (KIP-360); v4 PRODUCER_FENCED; v5 TRANSACTION_ABORTABLE.
+// v2 flexible; v3 a producer that recovers from an error sends its id and epoch (KIP-360); v4 PRODUCER_FENCED; v5
+// TRANSACTION_ABORTABLE.
 //
-// As long as a node of the cluster does not know transactions, a transactional id is refused with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, which
-// all clients take for final. Few come so far: they have asked for the transaction's coordinator before.
+// Until all nodes support transactions, a transactional id is rejected with TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+// which all clients treat as fatal. Most clients have already failed at FindCoordinator.
 
 func (f *Front) initProducerID(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.InitProducerIDRequest)
@@ -28,7 +29,7 @@ func (f *Front) initProducerID(r *kafka.Request) kafka.Reply {
 		resp.ProducerID, resp.ProducerEpoch = -1, -1
 		p, err := f.initProducer(ctx, req)
 		if err != nil {
-			f.log.Warn("no producer id was given", "client", r.Conn.RemoteAddr(), "who", r.Conn.String(), "err", err)
+			f.log.Warn("cannot initialize producer id", "client", r.Conn.RemoteAddr(), "connection", r.Conn.String(), "err", err)
 			resp.ErrorCode = codeOf(err)
 			if req.TransactionalID != nil {
 				resp.ErrorCode = fencedBefore(req.Version, 4, coordinatorCode(err))
@@ -45,7 +46,7 @@ func (f *Front) initProducer(ctx context.Context, req *kmsg.InitProducerIDReques
 	defer cancel()
 	switch id := req.TransactionalID; {
 	case (req.ProducerID < 0) != (req.ProducerEpoch < 0):
-		return txn.NoProducer, faultf(invalidRequest, "a producer keeps both its id and its epoch, or none: %d and %d", req.ProducerID, req.ProducerEpoch)
+		return txn.NoProducer, faultf(invalidRequest, "producer id and epoch must both be set or both be unset, got %d and %d", req.ProducerID, req.ProducerEpoch)
 	case id != nil && *id == "":
 		return txn.NoProducer, txn.ErrNoID
 	case id != nil && !f.servesTransactions(f.node.Image()):
@@ -65,17 +66,17 @@ func (f *Front) initProducer(ctx context.Context, req *kmsg.InitProducerIDReques
 	return txn.Producer{ID: id}, err
 }
 
-// producerIDs deals out ids from a block that the metadata quorum gave; what is left of it at a stop is lost.
+// producerIDs hands out ids from a block allocated by the metadata quorum. Ids left at shutdown are never used.
 type producerIDs struct {
 	allocate func(context.Context) (first int64, count int, err error)
 
-	mu      sync.Mutex // guards what follows; never held during allocate
+	mu      sync.Mutex // guards the fields below; never held during allocate
 	next    int64
 	left    int
-	filling chan struct{} // closed when the allocation under way has ended; nil if none is
+	filling chan struct{} // closed when the current allocation finishes; nil if none is running
 }
 
-// take returns an id that nobody got before. One allocation at a time is under way, however many wait for it.
+// take returns an unused id. Concurrent callers share one allocation.
 func (p *producerIDs) take(ctx context.Context) (int64, error) {
 	for {
 		p.mu.Lock()
@@ -108,7 +109,7 @@ func (p *producerIDs) take(ctx context.Context) (int64, error) {
 		close(filling)
 		p.mu.Unlock()
 		if err != nil {
-			return 0, fmt.Errorf("no producer ids from the metadata quorum: %w", err)
+			return 0, fmt.Errorf("allocate producer ids from the metadata quorum: %w", err)
 		}
 	}
 }

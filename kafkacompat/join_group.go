@@ -11,11 +11,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// JoinGroup, v0-v9: a member joins a group, or joins again for the next generation. The answer comes when all have joined.
+// JoinGroup, v0-v9: a member joins a group, or rejoins for the next generation. The response is sent when all members
+// have joined.
 //
-// v1 rebalance time-out, before it is the session's; v4 a new member must come back with the id it is given (KIP-394); v5
-// static members (KIP-345); v6 flexible; v7 protocol type, and the protocol may be null; v8 a reason (KIP-800); v9 a leader
-// may be told not to assign (KIP-814). v2, v3 throttle times only.
+// v1 rebalance timeout (v0 uses the session timeout); v4 a new member must rejoin with its assigned id (KIP-394); v5
+// static members (KIP-345); v6 flexible; v7 protocol type, nullable protocol; v8 a reason (KIP-800); v9 the leader may
+// skip the assignment (KIP-814). v2 and v3 change only throttling.
 
 func (f *Front) joinGroup(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.JoinGroupRequest)
@@ -25,11 +26,11 @@ func (f *Front) joinGroup(r *kafka.Request) kafka.Reply {
 	}
 	answer := host.Join(joinOf(r, req))
 	version, member, draining := req.Version, req.MemberID, r.Conn.Draining()
-	r.Body = nil // it may wait long
+	r.Body = nil // the wait may be long
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		began := time.Now()
 		joined, ok := answer.Wait(ctx, draining)
-		r.Asked = time.Since(began) // a rebalance waits for others
+		r.Asked = time.Since(began) // a rebalance waits for other members
 		if !ok {
 			joined = group.Joined{Err: group.ErrUnavailable, Member: member}
 		}
@@ -37,7 +38,7 @@ func (f *Front) joinGroup(r *kafka.Request) kafka.Reply {
 	}).WithoutFrame()
 }
 
-// joinOf copies what a request says, so that the group does not hold the request's frame.
+// joinOf copies the request's fields, so that the group does not retain the request's frame.
 func joinOf(r *kafka.Request, req *kmsg.JoinGroupRequest) *group.Join {
 	j := &group.Join{
 		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), ClientID: deref(r.ClientID),
@@ -74,7 +75,7 @@ func joinGroupResponse(version int16, j group.Joined) *kmsg.JoinGroupResponse {
 	return resp
 }
 
-// deref takes null for empty.
+// deref returns *s, or "" if s is nil.
 func deref(s *string) string {
 	if s == nil {
 		return ""
@@ -82,7 +83,7 @@ func deref(s *string) string {
 	return *s
 }
 
-// orNull takes empty for null.
+// orNull returns a pointer to s, or nil if s is empty.
 func orNull(s string) *string {
 	if s == "" {
 		return nil

@@ -9,29 +9,30 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// largeAnswers is the account of memory for answers of administrators' requests that are many times as large as their
-// questions, over all connections: from when an answer is made to when it has left.
+// responseBudget limits the memory of admin responses that are many times larger than their requests. All connections
+// share it. A response is charged from when it is built until it is written.
 type largeAnswers struct {
 	limit int64
 	free  *semaphore.Weighted
 }
 
-// smallAnswer is not charged: as much as any request may cost.
+// smallResponseBytes is the size up to which a response is not charged; any request may cost that much.
 const smallAnswer = 64 << 10
 
 func newLargeAnswers(limit int64) *largeAnswers {
 	return &largeAnswers{limit: limit, free: semaphore.NewWeighted(limit)}
 }
 
-// check refuses an answer that would not fit even alone.
+// check rejects a response that exceeds the whole budget.
 func (l *largeAnswers) check(bytes int64, what string, n int) error {
 	if bytes > l.limit {
-		return faultf(invalidRequest, "%d %s in one request are more than an answer may hold; ask for some at a time", n, what)
+		return faultf(invalidRequest, "response for %d %s is too large; request fewer at a time", n, what)
 	}
 	return nil
 }
 
-// make waits until there is room for an answer of so many bytes, and has it made. The room is free again when it has left.
+// make waits until bytes are available in the budget, then builds the response. The bytes are released after the
+// response is written.
 func (l *largeAnswers) make(ctx context.Context, bytes int64, answer func() kafka.Response) (kafka.Response, error) {
 	if bytes <= smallAnswer {
 		return answer(), nil
@@ -42,7 +43,7 @@ func (l *largeAnswers) make(ctx context.Context, bytes int64, answer func() kafk
 	return &largeAnswer{Response: answer(), release: func() { l.free.Release(bytes) }}, nil
 }
 
-// largeAnswer is an answer that gives its room back.
+// largeResponse is a response that holds part of the budget.
 type largeAnswer struct {
 	kafka.Response
 	release func()
@@ -50,7 +51,7 @@ type largeAnswer struct {
 
 var _ kafka.Gatherer = (*largeAnswer)(nil)
 
-// Gather encodes the answer.
+// Gather encodes the response.
 func (a *largeAnswer) Gather(head []byte) net.Buffers {
 	if c, ok := a.Response.(*plainConfigs); ok {
 		return c.pieces(head)
@@ -58,5 +59,5 @@ func (a *largeAnswer) Gather(head []byte) net.Buffers {
 	return net.Buffers{a.AppendTo(head)}
 }
 
-// Release gives the room back.
+// Release returns the response's bytes to the budget.
 func (a *largeAnswer) Release() { a.release() }

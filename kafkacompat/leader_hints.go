@@ -2,11 +2,11 @@ package kafkacompat
 
 import "github.com/duolog/duolog/kraft/image"
 
-// leaderHints tells clients who came to the wrong node where to go, without a Metadata request in between (KIP-951).
+// leaderHints redirects clients that reached the wrong node, saving them a Metadata request (KIP-951).
 type leaderHints struct {
 	img      *image.Image
 	listener string
-	nodes    []hintedNode // each node once
+	nodes    []hintedNode // without duplicates
 }
 
 type hintedNode struct {
@@ -15,8 +15,8 @@ type hintedNode struct {
 	rack    *string
 }
 
-// of returns a partition's leader and epoch and remembers the leader's address; -1 where none is known. It goes by the hints' image,
-// which may be newer than the partition's: a batch can be refused long after its partition was looked up.
+// of returns a partition's leader and epoch, or -1 if unknown, and records the leader's address. It uses the hints'
+// image, which may be newer than the partition's: a batch can be rejected long after its partition was resolved.
 func (h *leaderHints) of(p *partition) (leader, epoch int32) {
 	if p.shard == nil {
 		return -1, -1

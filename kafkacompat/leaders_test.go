@@ -12,13 +12,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ledElsewhere gives the door's cluster two more nodes, and a topic on a shard of all three that node 2 leads.
+// ledElsewhere adds two nodes to the server's cluster, and a topic on a shard that spans all three and is led by node
+// 2.
 func ledElsewhere(t *testing.T, d *door) *image.Topic {
 	t.Helper()
 	for id := image.NodeID(2); id <= 3; id++ {
 		incarnation := d.node.id()
 		listeners := []image.Listener{{Name: testListener, Protocol: "PLAINTEXT", Host: "n2.example", Port: 9092}}
-		if id == 3 { // not reachable by clients who come in here
+		if id == 3 { // not reachable on the test listener
 			listeners = []image.Listener{{Name: "OTHER", Protocol: "PLAINTEXT", Host: "n3.example", Port: 9092}}
 		}
 		d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: id, Incarnation: incarnation, Directory: d.node.id(),
@@ -35,7 +36,7 @@ func ledElsewhere(t *testing.T, d *door) *image.Topic {
 	return topic
 }
 
-// A client that comes to the wrong node is told where to go, from the versions on that can say it (KIP-951).
+// A client that reaches the wrong node gets a leader hint, in the versions that support it (KIP-951).
 func TestWrongNode(t *testing.T) {
 	d := openDoor(t, Options{})
 	topic := ledElsewhere(t, d)
@@ -69,7 +70,7 @@ func TestWrongNode(t *testing.T) {
 	}
 }
 
-// A consumer that knows an old leader epoch is told the new one together with the refusal.
+// A consumer with a stale leader epoch gets the current one with the error.
 func TestFencedConsumerIsToldTheLeader(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -93,7 +94,7 @@ func TestFencedConsumerIsToldTheLeader(t *testing.T) {
 	}
 }
 
-// A producer whose batch was refused long after its partition was looked up hears of the leader of now.
+// A producer whose batch is rejected long after its partition was resolved gets the current leader.
 func TestHintsNameTheLeaderOfNow(t *testing.T) {
 	d := openDoor(t, Options{})
 	topic := ledElsewhere(t, d)
@@ -135,7 +136,7 @@ func TestMetadataOfManyNodes(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 
-	// The leader is not heard of.
+	// The leader is fenced.
 	n3, _ := d.node.Image().Node(3)
 	d.node.decide(&controller.FenceNode{Node: 3, Incarnation: n3.Incarnation, Fenced: true})
 	if _, got := look(9); got.Leader != -1 || got.ErrorCode != leaderNotAvailable || !slices.Equal(got.OfflineReplicas, []int32{3}) ||

@@ -11,8 +11,8 @@ import (
 
 // LeaveGroup, v0-v5: members leave a group.
 //
-// v3 several members, static ones by instance id alone (KIP-345); before, the one member's error is the answer's; v4
-// flexible; v5 a reason (KIP-800). v1, v2 throttle times only.
+// v3 several members, static ones by instance id alone (KIP-345); earlier versions return the single member's error at
+// the top level; v4 flexible; v5 a reason (KIP-800). v1 and v2 change only throttling.
 
 func (f *Front) leaveGroup(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.LeaveGroupRequest)

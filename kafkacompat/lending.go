@@ -9,19 +9,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Lending is what share groups have in common with groups of RocketMQ's consumers that pop: records that are lent to members of either protocol are
-// the same ones (rocketcore.Store.Acquire), and so is what the group has committed. The queues are led by this node. Package broker has the other front do it.
+// LeaseManager is the logic that share groups have in common with RocketMQ POP consumers: members of both protocols
+// lease the same records (rocketcore.Store.Acquire) and share the group's committed offsets. This node must lead the
+// queues. Package broker implements it with the RocketMQ front.
 type Lending interface {
-	// LentFrom returns where a group begins in each queue of which it was lent nothing yet. First is asked where it has committed nothing. Before, it brings
-	// what was lent and what was committed into line.
+	// LeaseStartOffsets reconciles leases with committed offsets, then returns the group's start offset for each queue
+	// without lease state. It calls first for queues without a committed offset.
 	LentFrom(ctx context.Context, group string, queues []message.Queue, first func(message.Queue) (int64, error)) (map[message.Queue]message.Offset, error)
-	// CommitLent commits how far a group has settled a queue. It does not wait.
+	// CommitAcknowledged asynchronously commits the offset up to which a group has acknowledged a queue.
 	CommitLent(group string, q message.Queue)
-	// MoveSpent stores records as the group's dead letters that are not delivered any more.
+	// DeadLetter stores records that have reached the delivery limit as the group's dead letters.
 	MoveSpent(ctx context.Context, group string, q message.Queue, spent []rocketcore.SpentRecord)
 }
 
-// servesShares says whether share groups are served: all nodes of the cluster must know them.
+// servesShares reports whether share groups are enabled, which requires all nodes to support them.
 func (f *Front) servesShares(img *image.Image) bool {
 	return f.options().Lending != nil && controller.Leases(img)
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// ListConfigResources, v0-v1: what has configs, by kind.
+// ListConfigResources, v0-v1: lists the resources that have configs, by type.
 //
-// v0 lists only subscriptions of clients' metrics (KIP-1000), of which there are none; v1 any kind, all if none is named
-// (KIP-1142). Groups are listed once something is set on them.
+// v0 lists only client metrics subscriptions (KIP-1000), of which there are none; v1 lists the requested types, or all
+// if none is given (KIP-1142). A group is listed once it has a config override.
 
 func (f *Front) listConfigResources(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ListConfigResourcesRequest)

@@ -10,13 +10,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// ListGroups, v0-v5: the groups that this node coordinates, RocketMQ's among them once they have committed offsets or have
+// ListGroups, v0-v5: the groups that this node coordinates, including RocketMQ groups that have committed offsets or
 // members.
 //
-// v3 flexible; v4 only groups in some states (KIP-518); v5 only groups of some types (KIP-848). States and types are compared
-// without regard to case; a name that is none matches nothing. v1, v2 throttle times only.
+// v3 flexible; v4 state filter (KIP-518); v5 type filter (KIP-848). States and types are compared case-insensitively;
+// an unknown name matches nothing. v1 and v2 change only throttling.
 
-// Types of groups.
+// Group types.
 const (
 	classicType  = "classic"
 	consumerType = "consumer"
@@ -44,7 +44,7 @@ func (f *Front) listGroups(r *kafka.Request) kafka.Reply {
 	for _, host := range f.groups.all() {
 		listed, err := host.List(states)
 		if code := coordinatorCode(err); code == notCoordinator {
-			continue // another node lists them
+			continue // another node lists this shard's groups
 		} else if code != none {
 			resp.ErrorCode, resp.Groups = code, []kmsg.ListGroupsResponseGroup{}
 			break
@@ -72,22 +72,22 @@ func statesNamed(names []string) (states []group.State) {
 	return states
 }
 
-// wants says whether a filter lets a type through; an empty one lets all.
+// matchesType reports whether a type filter accepts kind. An empty filter accepts all types.
 func wants(types []string, kind string) bool {
 	return len(types) == 0 || slices.ContainsFunc(types, func(t string) bool { return strings.EqualFold(t, kind) })
 }
 
-// Groups lists those that this node coordinates.
+// Groups lists the groups that this node coordinates.
 func (f *Front) Groups() (all []group.Listed) {
 	for _, host := range f.groups.all() {
-		if listed, err := host.List(nil); err == nil { // else another node coordinates them
+		if listed, err := host.List(nil); err == nil { // on error, another node is the coordinator
 			all = append(all, listed...)
 		}
 	}
 	return all
 }
 
-// GroupSizes counts their members.
+// GroupSizes returns the member count of each group that this node coordinates.
 func (f *Front) GroupSizes() map[string]int {
 	sizes := map[string]int{}
 	for _, l := range f.Groups() {

@@ -13,13 +13,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ListOffsets, v0-v11: offsets by time, to the record; -1 latest, -2 earliest; -3 greatest timestamp (v7); -4 earliest
-// local (v8), which is the earliest; -5 latest tiered (v9) and -6 earliest to be tiered (v11), of which there are none.
+// ListOffsets, v0-v11: offsets by timestamp, exact to the record. Special timestamps: -1 latest; -2 earliest; -3 max
+// timestamp (v7); -4 earliest local (v8), which equals earliest; -5 latest tiered (v9) and -6 earliest pending upload
+// (v11), which do not exist without tiered storage.
 //
-// v0 lists the offsets at which segments begin (list_offsets_old.go). v2 isolation level: with
-// read_committed nothing from the last stable offset on is there; v4 leader epochs both ways; v6 flexible; v10
-// time-out. Before anything but the earliest offset is answered, a barrier makes sure that no newer answer was given
-// anywhere.
+// v0 lists segment base offsets (list_offsets_old.go). v2 isolation level: read_committed hides offsets from the last
+// stable offset on; v4 leader epochs in request and response; v6 flexible; v10 timeout. Every lookup except the
+// earliest offset first runs a barrier, so that the result is never older than one that another node has returned.
 
 const (
 	latestOffset       = -1
@@ -30,7 +30,7 @@ const (
 	earliestPending    = -6
 )
 
-// sinceVersion is the first version that knows a special timestamp.
+// sinceVersion maps each special timestamp to the first version that supports it.
 var sinceVersion = map[int64]int16{
 	latestOffset: 0, earliestOffset: 0, maxTimestampOffset: 7, earliestLocal: 8, latestTiered: 9, earliestPending: 11,
 }
@@ -64,7 +64,7 @@ func (f *Front) listOffsetsResponse(ctx context.Context, req *kmsg.ListOffsetsRe
 			part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = p.Partition, -1, -1, -1
 			err := topicErr
 			if err == nil && twice[topicPartition{asked.Topic, p.Partition}] {
-				err = faultf(invalidRequest, "partition %d of %q is asked for twice", p.Partition, asked.Topic)
+				err = faultf(invalidRequest, "duplicate partition %d of %q in request", p.Partition, asked.Topic)
 			}
 			if err == nil {
 				err = f.listOffset(img, topic, req, p, &part, &barriers)
@@ -96,12 +96,12 @@ func askedTwice(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	return twice
 }
 
-// listOffset answers for one partition.
+// listOffset looks up the offset of one partition.
 func (f *Front) listOffset(img *image.Image, topic *image.Topic, req *kmsg.ListOffsetsRequest, asked *kmsg.ListOffsetsRequestTopicPartition,
 	out *kmsg.ListOffsetsResponseTopicPartition, b *barriers) error {
 	version := req.Version
 	if since, special := sinceVersion[asked.Timestamp]; asked.Timestamp < 0 && (!special || version < since) {
-		return faultf(unsupportedVersion, "ListOffsets version %d has no timestamp %d", version, asked.Timestamp)
+		return faultf(unsupportedVersion, "ListOffsets version %d does not support timestamp %d", version, asked.Timestamp)
 	}
 	p, err := f.partitionOf(img, topic, asked.Partition)
 	if err != nil {
@@ -131,7 +131,7 @@ func (f *Front) listOffset(img *image.Image, topic *image.Topic, req *kmsg.ListO
 	return nil
 }
 
-// offsetFor finds the offset that a timestamp, or a special one, stands for; -1 if there is none.
+// offsetFor returns the offset and record time for a regular or special timestamp, or -1 if there is none.
 func (p *partition) offsetFor(timestamp int64, i rocketcore.Isolation) (message.Offset, int64, error) {
 	if p.groups != nil {
 		offset, at := offsetInGroups(p.groups, timestamp)
@@ -169,7 +169,7 @@ func (p *partition) offsetFor(timestamp int64, i rocketcore.Isolation) (message.
 	return offset, at, nil
 }
 
-// epochOf is the leader epoch of the record at an offset; ours if there is no record.
+// epochOf returns the leader epoch of the record at offset, or the current epoch if there is no such record.
 func (p *partition) epochOf(offset message.Offset) int32 {
 	got, err := p.store.Read(p.queue, offset, rocketcore.ReadOptions{MinOne: true, MaxBatches: 1})
 	if err != nil || len(got.Batches) == 0 {
@@ -178,7 +178,7 @@ func (p *partition) epochOf(offset message.Offset) int32 {
 	return p.home.LeaderEpoch(int64(got.Batches[0].Term))
 }
 
-// barriers passes each shard's barrier once per request.
+// barriers runs each shard's barrier at most once per request.
 type barriers struct {
 	ctx    context.Context
 	passed map[image.ShardID]error

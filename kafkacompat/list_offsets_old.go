@@ -1,9 +1,10 @@
 package kafkacompat
 
-// offsetsBefore answers ListOffsets v0: the offsets before a time at which a segment begins, newest first, and before them
-// the end, if that is asked for; at most limit. A queue has no segments of its own, so it counts as one, which begins where
-// the queue does. Kafka looked at the time at which a segment was last written; here it is the first record that is not older,
-// behind which a client would have looked for it anyway. (UnifiedLog.legacyFetchOffsetsBefore.)
+// offsetsBefore serves ListOffsets v0. It returns up to limit segment base offsets before a timestamp, newest first,
+// preceded by the end offset if the latest is requested. A queue has no segments of its own, so it counts as one
+// segment that begins at its start offset. Kafka compared segment modification times
+// (UnifiedLog.legacyFetchOffsetsBefore); this returns the first record at or after the timestamp, which is the one that
+// the client would search for.
 func (p *partition) offsetsBefore(timestamp int64, limit int) ([]int64, error) {
 	if p.groups != nil {
 		offset, _ := offsetInGroups(p.groups, timestamp)
@@ -28,7 +29,7 @@ func (p *partition) offsetsBefore(timestamp int64, limit int) ([]int64, error) {
 		}
 		offsets = []int64{int64(offset), int64(b.Start)}
 		if offset <= b.Start {
-			offsets = nil // nothing is older
+			offsets = nil // no record is older than the timestamp
 		}
 	}
 	if len(offsets) == 2 && offsets[0] == offsets[1] {

@@ -11,11 +11,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// ListTransactions, v0-v2: the transactional ids that this node coordinates (KIP-664). Tools ask every node.
+// ListTransactions, v0-v2 (KIP-664): the transactional ids that this node coordinates. Tools query every node.
 //
-// v1 only those under way for longer (KIP-994); v2 only ids that match a regular expression as a whole (KIP-1152).
+// v1 filter by minimum duration (KIP-994); v2 filter by a regular expression that must match the whole id (KIP-1152).
 
-// hiddenStates are those of Kafka's in which nobody ever sees a transaction.
+// hiddenStates are valid Kafka transaction states that are never reported.
 var hiddenStates = []string{"Dead", "PrepareEpochFence"}
 
 func (f *Front) listTransactions(r *kafka.Request) kafka.Reply {
@@ -43,7 +43,7 @@ func (f *Front) listTransactions(r *kafka.Request) kafka.Reply {
 	for _, host := range f.groups.transactionHosts() {
 		listed, err := host.List(&filter)
 		if code := coordinatorCode(err); code == notCoordinator {
-			continue // another node lists them
+			continue // another node lists this shard's transactions
 		} else if code != none {
 			resp.ErrorCode, resp.TransactionStates = code, nil
 			break

@@ -12,17 +12,17 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// Metadata, v0-v13: nodes, topics, who leads.
+// Metadata, v0-v13: brokers, topics and partition leaders.
 //
-// v0 an empty list of topics means all of them, from v1 a null list does; v1 controller id, racks, internal topics; v2
-// cluster id; v4 the request may forbid creation; v5 offline replicas; v7 leader epochs; v8 to v10 authorised operations;
-// v9 flexible; v10 topic ids in answers, v12 in requests; v13 a top-level error.
+// In v0 an empty topic list means all topics; since v1 a null list does. v1 controller id, racks, internal topics; v2
+// cluster id; v4 the request may forbid auto-creation; v5 offline replicas; v7 leader epochs; v8 to v10 authorized
+// operations; v9 flexible; v10 topic ids in responses, v12 in requests; v13 a top-level error.
 //
-// Addresses are those of the listener by which the client came in. Every node takes admin requests, so the controller that
-// is reported is this node. A topic that may be created is created, and the answer waits until it is ready.
+// Addresses are those of the client's listener. Every node accepts admin requests, so this node is reported as the
+// controller. If a topic is auto-created, the response waits until it is ready.
 
-// errNoAddress closes the connection: an empty list of brokers makes clients forget the cluster (kafka.md I-45).
-var errNoAddress = errors.New("this node is not registered with an address of this listener yet")
+// errNoAddress closes the connection, because an empty broker list makes clients forget the cluster (kafka.md I-45).
+var errNoAddress = errors.New("this node has not registered an address for this listener yet")
 
 func (f *Front) metadata(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.MetadataRequest)
@@ -53,7 +53,7 @@ func (f *Front) metadata(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// metadataOf answers without topics.
+// metadataOf builds a response without topics.
 func (f *Front) metadataOf(img *image.Image, listener string) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
 	cluster := img.ClusterID()
@@ -74,7 +74,7 @@ func (f *Front) metadataOf(img *image.Image, listener string) *kmsg.MetadataResp
 	return resp
 }
 
-// rackOf is where a node stands, nil if it does not say.
+// rackOf returns a node's rack, or nil if it has none.
 func rackOf(n *image.Node) *string {
 	if n.Rack == "" {
 		return nil
@@ -82,8 +82,8 @@ func rackOf(n *image.Node) *string {
 	return &n.Rack
 }
 
-// createMissing creates the topics that were asked for by name and don't exist, where broker and request allow it, and
-// returns the image to answer from. Failures are left to the answer, which finds the topic missing.
+// createMissing auto-creates the missing topics that a request names, if both broker and request allow it, and returns
+// the image for the response. A failure shows up in the response as an unknown topic.
 func (f *Front) createMissing(ctx context.Context, req *kmsg.MetadataRequest) *image.Image {
 	if slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.Topic != nil && *t.Topic == offsetsTopic }) {
 		f.showOffsetsTopic(ctx)
@@ -112,30 +112,30 @@ func (f *Front) createMissing(ctx context.Context, req *kmsg.MetadataRequest) *i
 	defer cancel()
 	result, err := controller.Propose(ctx, f.node, create)
 	if err != nil {
-		f.log.Warn("topics were not created on request of a Metadata call", "topics", len(create.Topics), "err", err)
+		f.log.Warn("topic auto-creation failed", "topics", len(create.Topics), "err", err)
 		return f.node.Image()
 	}
 	for _, t := range result.Topics {
 		if t.Err != nil && !errors.Is(t.Err, controller.ErrTopicExists) {
-			f.log.Warn("topic was not created on request of a Metadata call", "err", t.Err)
+			f.log.Warn("topic auto-creation rejected", "err", t.Err)
 		}
 	}
 	return f.node.Image()
 }
 
-// defaults are this node's defaults for new topics.
+// defaults returns this node's defaults for new topics.
 func (f *Front) defaults() controller.Defaults {
 	return controller.Defaults{Queues: f.options().Partitions}
 }
 
-// What may be done with a topic and with the cluster, as bits by the number of the operation
-// (org.apache.kafka.common.acl.AclOperation): everything, while nobody is told apart.
+// Authorized topic and cluster operations when authorization is disabled, as bit fields indexed by
+// org.apache.kafka.common.acl.AclOperation.
 const (
 	topicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	clusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 )
 
-// metadataBuilder builds the topics of one answer.
+// metadataBuilder builds the topic entries of one response.
 type metadataBuilder struct {
 	front      *Front
 	img        *image.Image
@@ -144,13 +144,13 @@ type metadataBuilder struct {
 	operations bool
 }
 
-// asked answers for one topic of the request, by name or by id.
+// requestedTopic builds the entry for one topic that is requested by name or by id.
 func (b *metadataBuilder) asked(asked *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
 	var topic *image.Topic
 	var err error
 	switch byID := asked.TopicID != (image.UUID{}); {
 	case byID && (b.version < 12 || asked.Topic != nil), !byID && asked.Topic == nil:
-		err = faultf(invalidRequest, "a topic is asked for by name, or from version 12 on by id")
+		err = faultf(invalidRequest, "specify a topic by name or, since version 12, by id")
 	case byID:
 		topic, err = topicWithID(b.img, asked.TopicID)
 	default:
@@ -164,12 +164,12 @@ func (b *metadataBuilder) asked(asked *kmsg.MetadataRequestTopic) kmsg.MetadataR
 		if name, ok := topic.KafkaName(); ok {
 			return b.topic(topic, name)
 		}
-		err = faultf(unknownTopicID, "topic %q has no name that Kafka clients can spell", topic.Name)
+		err = faultf(unknownTopicID, "topic %q has no valid Kafka name", topic.Name)
 	}
 	out := kmsg.NewMetadataResponseTopic()
 	out.ErrorCode, out.Topic, out.TopicID = codeOf(err), asked.Topic, asked.TopicID
 	if out.Topic == nil && b.version < 12 {
-		out.Topic = new(string) // not nullable yet
+		out.Topic = new(string) // not nullable before version 12
 	}
 	return out
 }
@@ -187,7 +187,7 @@ func (b *metadataBuilder) topic(t *image.Topic, name string) kmsg.MetadataRespon
 	return out
 }
 
-// partition fills one partition.
+// partition fills in one partition entry.
 func (b *metadataBuilder) partition(out *kmsg.MetadataResponseTopicPartition, number int32, home image.Placement) {
 	out.Default()
 	out.Partition, out.Leader, out.ErrorCode = number, -1, leaderNotAvailable

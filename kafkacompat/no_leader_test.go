@@ -11,7 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// loseMajority gives the shard a second voter that does not exist, does what is to be done while that is not known yet, and waits until it is.
+// loseMajority adds a nonexistent second voter to the shard, runs meanwhile before the shard notices, and waits until
+// it does.
 func (d *door) loseMajority(t *testing.T, meanwhile func()) {
 	t.Helper()
 	store, _ := d.node.Store(0)
@@ -33,8 +34,8 @@ func (d *door) loseMajority(t *testing.T, meanwhile func()) {
 	}
 }
 
-// TestNothingIsLostWithoutALeader: a replica that hears from no leader may lack what the others have. Consumers whose place is beyond its end
-// must not hear that their offset does not exist, or that their log is another one: they would start anew.
+// TestLeaderlessReplicaDoesNotResetConsumers: a replica without a leader may be lagging. A consumer positioned past its
+// end must not get OFFSET_OUT_OF_RANGE or a diverging epoch, which would reset its position.
 func TestNothingIsLostWithoutALeader(t *testing.T) {
 	d := openNode(t, Options{})
 	topic, c := d.node.create("orders", 1), d.dial(t)
@@ -84,8 +85,8 @@ func TestNothingIsLostWithoutALeader(t *testing.T) {
 	}
 }
 
-// TestProduceWithoutAMajority: what was written and is with too few replicas may be stored or not, what comes then is not. Producers learn
-// both in time, and try again.
+// TestProduceWithoutAMajority: the outcome of an under-replicated batch is unknown, and later batches are not stored.
+// Producers get timely, retriable errors for both.
 func TestProduceWithoutAMajority(t *testing.T) {
 	d := openNode(t, Options{})
 	topic, c := d.node.create("orders", 1), d.dial(t)

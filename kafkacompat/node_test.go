@@ -20,26 +20,26 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// testNode is a node whose metadata quorum is a lock around the pure controller, and whose one shard has no store unless a
-// test gives it one.
+// testNode is a node whose metadata quorum is a mutex around the pure controller. Its single shard has no store unless
+// a test sets one.
 type testNode struct {
 	t     testing.TB
-	mu    sync.Mutex // one command at a time
+	mu    sync.Mutex // serializes commands
 	image atomic.Pointer[image.Image]
-	next  chan struct{} // closed by the next change of image; guarded by mu
-	ids   atomic.Uint32 // made so far
+	next  chan struct{} // closed by the next image change; guarded by mu
+	ids   atomic.Uint32 // number of ids generated
 	store atomic.Pointer[rocketcore.Store]
 	opens func(*image.Topic) // called with each new topic before CreateTopics returns
 
-	missed atomic.Pointer[controller.Command] // committed, and not known here before the next Barrier
+	missed atomic.Pointer[controller.Command] // a committed command that is applied here only by the next Barrier
 
-	diskFull atomic.Bool // the store takes no writes
-	largest  int32       // a topic's max.message.bytes; 0: any
+	diskFull atomic.Bool // the store rejects writes
+	largest  int32       // upper limit of a topic's max.message.bytes; 0: none
 }
 
 const testListener = "PLAINTEXT"
 
-// bareFront has options and nothing else.
+// bareFront returns a front that has only options.
 func bareFront(o Options) *Front {
 	f := &Front{}
 	o = o.withDefaults()
@@ -47,12 +47,12 @@ func bareFront(o Options) *Front {
 	return f
 }
 
-// newTestNode makes a cluster of one node that advertises the port.
+// newTestNode creates a single-node cluster that advertises port.
 func newTestNode(t testing.TB, port int) *testNode {
 	return newOldTestNode(t, port, controller.FeatureLevel)
 }
 
-// newOldTestNode makes one in which not all nodes know every feature.
+// newOldTestNode is newTestNode at the given feature level.
 func newOldTestNode(t testing.TB, port int, level int32) *testNode {
 	n := &testNode{t: t, next: make(chan struct{})}
 	n.image.Store(&image.Image{})
@@ -66,13 +66,13 @@ func newOldTestNode(t testing.TB, port int, level int32) *testNode {
 	return n
 }
 
-// id makes ids that are the same in every run.
+// id returns deterministic ids.
 func (n *testNode) id() image.UUID {
 	count := n.ids.Add(1)
 	return image.UUID{byte(count), 0xd0, 0x01, byte(count >> 8)}
 }
 
-// decide does what the metadata log would.
+// decide applies a command as the metadata log would.
 func (n *testNode) decide(cmd controller.Command) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -147,7 +147,7 @@ func (n *testNode) Propose(ctx context.Context, cmd controller.Command) (any, er
 	return result, nil
 }
 
-// open opens a topic's queues where there is a store.
+// open opens a topic's queues if the node has a store.
 func (n *testNode) open(name string, changed bool) {
 	if topic, ok := n.Image().Topic(name); ok && n.opens != nil && changed {
 		n.opens(topic)
@@ -166,7 +166,7 @@ func (n *testNode) AllocateProducerIDs(context.Context) (int64, int, error) {
 	return ids.First, ids.Count, nil
 }
 
-// create makes a topic outside of any protocol.
+// create creates a topic directly, without a client request.
 func (n *testNode) create(name string, queues int32, configs ...string) *image.Topic {
 	n.t.Helper()
 	topic := controller.NewTopic{Name: name, Queues: queues, Replicas: -1, Internal: image.GroupTopic(name)}
@@ -181,19 +181,19 @@ func (n *testNode) create(name string, queues int32, configs ...string) *image.T
 	return t
 }
 
-// door is a listener with a front behind it.
+// testServer is a listener served by a front.
 type door struct {
 	*wire.Listener
 	node  *testNode
 	front *Front
 	log   *logtext.Text
 
-	dialing sync.Mutex             // one client at a time that comes as somebody
-	who     atomic.Pointer[string] // the principal of the next connection; nil: as it is
-	came    chan struct{}          // has an element when that has it
+	dialing sync.Mutex             // serializes dialAs
+	who     atomic.Pointer[string] // principal of the next connection; nil: the default
+	came    chan struct{}          // receives a value once the connection has its principal
 }
 
-// openDoor serves a front on 127.0.0.1 until the test ends.
+// openServer serves a front on 127.0.0.1 until the test ends.
 func openDoor(t testing.TB, o Options) *door {
 	t.Helper()
 	d := &door{log: &logtext.Text{}, came: make(chan struct{}, 1)}
@@ -250,7 +250,7 @@ func send(t testing.TB, c net.Conn, request kmsg.Request, version int16) {
 	}
 }
 
-// receive reads the answer to a request of this kind and version.
+// receive reads a response of the given type and version.
 func receive[R kmsg.Response](t testing.TB, c net.Conn, version int16, response R) R {
 	t.Helper()
 	var head [8]byte

@@ -14,13 +14,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// OffsetCommit, v0-v10: a group's progress is stored; RocketMQ's consumers of the same group see it.
+// OffsetCommit, v0-v10: stores a group's offsets, which RocketMQ consumers of the same group share.
 //
-// v1 generation and member, and a time of the commit, which is not used; v2-v4 how long the offset shall be kept (KIP-211 took
-// that away); v6 leader epochs; v7 static members (KIP-345); v8 flexible; v9 GROUP_ID_NOT_FOUND (KIP-848); v10 topic ids.
-// v3 to v5 and v9 change nothing else for groups of the classic protocol. Version 0, which in Kafka went to ZooKeeper, is taken
-// like a commit without a member. A negative offset is stored like any other, as Kafka does: kafkajs resets a group by
-// committing -1 or -2, the ListOffsets times that it then resolves.
+// v1 generation, member id and a commit timestamp, which is ignored; v2-v4 retention time (removed by KIP-211); v6
+// leader epochs; v7 static members (KIP-345); v8 flexible; v9 GROUP_ID_NOT_FOUND (KIP-848); v10 topic ids. v3 to v5 and
+// v9 change nothing else for classic groups. Version 0, which Kafka stored in ZooKeeper, is treated as a commit without
+// a member. Negative offsets are stored like any other, as in Kafka: kafkajs resets a group by committing -1 or -2,
+// which it later resolves with ListOffsets.
 
 func (f *Front) offsetCommit(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetCommitRequest)
@@ -49,14 +49,14 @@ func (f *Front) offsetCommit(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// committing is one request: which of its offsets can be committed, and why the others can't.
+// offsetCommitBatch holds one request's valid offsets and the errors of the invalid ones.
 type committing struct {
 	req     *kmsg.OffsetCommitRequest
 	offsets []group.Progress
-	codes   [][]Code // by topic and partition; committed where an offset stands for it
+	codes   [][]Code // by topic and partition; committed if the partition has an entry in offsets
 }
 
-// committed marks a partition whose outcome is that of the whole commit.
+// committed marks a partition whose result is that of the whole commit.
 const committed Code = -2
 
 func (f *Front) newCommitting(r *kafka.Request, req *kmsg.OffsetCommitRequest) *committing {
@@ -79,7 +79,7 @@ func (f *Front) newCommitting(r *kafka.Request, req *kmsg.OffsetCommitRequest) *
 	return c
 }
 
-// maxRetentionMillis keeps times that clients ask for within what can be reckoned with: 100 years.
+// maxRetentionMillis caps client-supplied durations at 100 years to avoid overflow.
 const maxRetentionMillis = 100 * 365 * 24 * 3600 * 1000
 
 func (f *Front) checkCommit(topic *image.Topic, err error, p *kmsg.OffsetCommitRequestTopicPartition) Code {
@@ -94,11 +94,11 @@ func (f *Front) checkCommit(topic *image.Topic, err error, p *kmsg.OffsetCommitR
 	return committed
 }
 
-// maxStoredMetadata is what a shard can store with an offset, in bytes.
+// maxStoredMetadata is the storage limit of an offset's metadata, in bytes.
 const maxStoredMetadata = math.MaxUint16
 
-// fitsOffset measures an offset's metadata as Java's String.length does: in units of UTF-16. Apache Kafka's
-// offset.metadata.max.bytes, despite its name, is about those.
+// fitsOffset checks the length of an offset's metadata in UTF-16 code units, like Java's String.length. Despite its
+// name, Apache Kafka's offset.metadata.max.bytes counts those.
 func fitsOffset(metadata string, most int) bool {
 	if len(metadata) > maxStoredMetadata {
 		return false
@@ -121,7 +121,7 @@ func progressOf(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition, v
 	return out
 }
 
-// response answers for every partition; err is the outcome for those that could be committed.
+// response builds the response. err is the result for the partitions that passed validation.
 func (c *committing) response(err error) *kmsg.OffsetCommitResponse {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(c.req.Topics))

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// OffsetDelete, v0: a group's offsets in some partitions are forgotten (KIP-496). A consumer group's members may be
-// subscribed to other topics; other groups must have no members.
+// OffsetDelete, v0 (KIP-496): deletes a group's offsets for the given partitions. A consumer group may have members
+// that are subscribed to other topics; any other group must be empty.
 
 func (f *Front) offsetDelete(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetDeleteRequest)
@@ -53,7 +53,7 @@ func (f *Front) offsetDelete(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// queuesToForget finds the queues that are meant, and answers for those that don't exist.
+// queuesToDelete resolves the requested partitions, and sets an error for those that do not exist.
 func (f *Front) queuesToForget(img *image.Image, asked *kmsg.OffsetDeleteRequestTopic, out *kmsg.OffsetDeleteResponseTopic) (queues []message.Queue) {
 	topic, err := f.topicNamed(img, asked.Topic)
 	out.Topic = asked.Topic

@@ -11,15 +11,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// OffsetFetch, v0-v10: a group's progress, whoever committed it.
+// OffsetFetch, v0-v10: a group's committed offsets, from consumers of either protocol.
 //
-// v2 all topics (null), an error for the whole answer; v5 leader epochs; v6 flexible; v7 a partition whose offset waits for the end of a
-// transaction may be refused, with UNSTABLE_OFFSET_COMMIT (KIP-447); v8 many groups (KIP-709); v9 member and epoch of consumer groups (KIP-848); v10 topic
-// ids. v1, v3, v4 change nothing here. Version 0, which in Kafka came from ZooKeeper, has its error for no
-// offset, UNKNOWN_TOPIC_OR_PARTITION.
+// v2 all topics (null), a top-level error; v5 leader epochs; v6 flexible; v7 UNSTABLE_OFFSET_COMMIT for a partition
+// with a pending transactional offset (KIP-447); v8 batched groups (KIP-709); v9 member id and epoch of consumer groups
+// (KIP-848); v10 topic ids. v1, v3 and v4 change nothing here. Version 0, which Kafka served from ZooKeeper, reports a
+// missing offset as UNKNOWN_TOPIC_OR_PARTITION.
 //
-// Every answer contains what was committed before it was asked for, answered already or not, as Kafka does for requests
-// that want stable offsets.
+// Every response includes all commits submitted before the request, acknowledged or not, as Kafka does for requests
+// that require stable offsets.
 
 func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
@@ -52,11 +52,11 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// theGroup brings a request below version 8 into the form of the others.
+// requestGroup converts a request below version 8 to the batched form.
 func theGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	g := kmsg.OffsetFetchRequestGroup{Group: req.Group}
 	if req.Topics != nil || req.Version < 2 {
-		g.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, len(req.Topics)) // not null: not all
+		g.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, len(req.Topics)) // non-nil, because null means all topics
 	}
 	for i, t := range req.Topics {
 		g.Topics[i] = kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions}
@@ -64,7 +64,7 @@ func theGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	return g
 }
 
-// oneGroup brings an answer into the form of versions below 8. Below 2 the error stands with every partition.
+// oneGroup converts a response to the form of versions below 8. Below version 2, each partition carries the error.
 func oneGroup(req *kmsg.OffsetFetchRequest, g kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponse {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.ErrorCode = g.ErrorCode
@@ -87,16 +87,16 @@ func oneGroup(req *kmsg.OffsetFetchRequest, g kmsg.OffsetFetchResponseGroup) *km
 	return resp
 }
 
-// offsetFetching is one request.
+// offsetLookup is the state of one offset fetch request.
 type offsetFetching struct {
 	front   *Front
 	img     *image.Image
 	version int16
-	stable  bool                  // refuse offsets that wait for the end of a transaction
-	settled map[*group.Host]error // coordinators that have been asked already
+	stable  bool                  // reject offsets with a pending transactional commit
+	settled map[*group.Host]error // barrier result per coordinator
 }
 
-// settle waits until a coordinator's offsets can be read, once for all groups of the request.
+// barrier waits until a coordinator's offsets are current, once for all groups of the request.
 func (x *offsetFetching) settle(ctx context.Context, host *group.Host) error {
 	err, ok := x.settled[host]
 	if !ok {
@@ -113,7 +113,7 @@ func (x *offsetFetching) group(host *group.Host, err error, asked *kmsg.OffsetFe
 	out.Group, out.ErrorCode = asked.Group, coordinatorCode(err)
 	var unstable map[message.Queue]bool
 	if err == nil && x.stable {
-		unstable, err = host.Unstable(asked.Group) // before the offsets are read
+		unstable, err = host.Unstable(asked.Group) // must precede reading the offsets
 		out.ErrorCode = coordinatorCode(err)
 	}
 	switch {
@@ -129,8 +129,8 @@ func (x *offsetFetching) group(host *group.Host, err error, asked *kmsg.OffsetFe
 	return out
 }
 
-// topic looks up the partitions of one topic. A topic that is not known has no offsets, which is no error by name, and is
-// one by id.
+// topic looks up the partitions of one topic. An unknown topic has no offsets; that is an error only if it was
+// requested by id.
 func (x *offsetFetching) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *group.Host, name string, asked *kmsg.OffsetFetchRequestGroupTopic,
 	unstable map[message.Queue]bool) {
 	out.Topic, out.TopicID = asked.Topic, asked.TopicID
@@ -169,7 +169,7 @@ func offsetOf(p group.Progress) kmsg.OffsetFetchResponseGroupTopicPartition {
 	}
 }
 
-// allOffsets lists a group's offsets by topic, but for those of topics that are gone or that Kafka clients can't name.
+// allOffsets lists a group's offsets by topic, omitting topics that are deleted or have no Kafka name.
 func allOffsets(img *image.Image, progress []group.Progress, unstable map[message.Queue]bool) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := []kmsg.OffsetFetchResponseGroupTopic{}
 	for i := range progress {
@@ -194,7 +194,7 @@ func allOffsets(img *image.Image, progress []group.Progress, unstable map[messag
 	return named
 }
 
-// kafkaTopic is the name by which Kafka clients know a topic.
+// kafkaTopic returns a topic's Kafka name.
 func kafkaTopic(img *image.Image, id message.TopicID) (string, bool) {
 	t, ok := img.TopicByID(image.UUID(id))
 	if !ok {

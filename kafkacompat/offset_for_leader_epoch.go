@@ -9,14 +9,14 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// OffsetForLeaderEpoch, v0-v4: the greatest leader epoch at or below the asked one, and the offset behind it (KIP-320).
+// OffsetForLeaderEpoch, v0-v4 (KIP-320): the greatest leader epoch at or below the requested one, and its end offset.
 //
-// v1 the epoch in the answer; v2 throttle time, the leader epoch that the client knows; v3 replica id; v4 flexible. Epoch and
-// offset are -1 without an error for -1 and for an epoch to come.
+// v1 the epoch in the response; v2 throttle time, the client's current leader epoch; v3 replica id; v4 flexible. For
+// epoch -1 or a future epoch, the response has epoch and offset -1 and no error.
 
 func (f *Front) offsetForLeaderEpoch(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetForLeaderEpochRequest)
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { // it waits for a quorum and may read an index from disk
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { // waits for a quorum and may read an index from disk
 		return f.endsOfEpochs(ctx, req), nil
 	})
 }
@@ -57,13 +57,13 @@ func (f *Front) answerEndOfEpoch(img *image.Image, topic *image.Topic, asked *km
 	if asked.LeaderEpoch == -1 {
 		return nil
 	}
-	if err := b.pass(&p); err != nil { // clients take an end that is too low for records that were lost
+	if err := b.pass(&p); err != nil { // clients interpret a stale end offset as log truncation
 		return err
 	}
 	if asked.LeaderEpoch > p.newestEpoch() {
 		return nil
 	}
-	if p.groups != nil { // its offsets are valid under every leader
+	if p.groups != nil { // offsets of __consumer_offsets are valid in every epoch
 		out.LeaderEpoch, out.EndOffset = asked.LeaderEpoch, beyondGroups(&p)
 		return nil
 	}

@@ -13,21 +13,21 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// offsetsTopic is where Kafka keeps its groups, and where monitors read of them (I-52). Here groups are kept by their shards, and the topic
-// has a partition on each of them, whose records are made when they are read (package grouplog). It is created when a group's coordinator is
-// first asked for, as in Kafka, or when somebody looks for it.
+// offsetsTopic is the topic in which Kafka stores groups, and which monitoring tools read (I-52). Here each shard
+// stores its own groups. The topic has one partition per shard, whose records are generated on read (package grouplog).
+// It is created by the first FindCoordinator for a group, as in Kafka, or by a Metadata request that names it.
 const offsetsTopic = image.OffsetsTopic
 
-// offsetsTopicTimeout is how long FindCoordinator waits for the topic, on which no group depends.
+// offsetsTopicTimeout limits how long FindCoordinator waits for the topic, which groups do not depend on.
 const offsetsTopicTimeout = 3 * time.Second
 
-// showOffsetsTopic creates the topic unless it is there, and gives it a partition on shards that have come since, also for a client that leaves
-// meanwhile. A failure is logged: the next FindCoordinator tries again.
+// ensureOffsetsTopic creates the topic if it is missing and adds a partition for each new shard, even if the client
+// disconnects meanwhile. A failure is logged, and the next FindCoordinator retries.
 func (f *Front) showOffsetsTopic(ctx context.Context) {
 	img := f.node.Image()
 	t, ok := img.Topic(offsetsTopic)
 	lacking := shardsWithout(img, t)
-	if ok && (lacking == 0 || !controller.PerBroker(img)) { // older nodes would put the partitions anywhere
+	if ok && (lacking == 0 || !controller.PerBroker(img)) { // older nodes would not place one partition per shard
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), offsetsTopicTimeout)
@@ -63,7 +63,7 @@ func (f *Front) growOffsetsTopic(ctx context.Context, queues int) error {
 	return result.Topics[0].Err
 }
 
-// shardsWithout counts the shards on which a topic has no partition; all of them if it is nil.
+// shardsWithout counts the shards on which t has no partition, or all shards if t is nil.
 func shardsWithout(img *image.Image, t *image.Topic) (n int) {
 	for s := range img.Shards() {
 		if t == nil || len(t.OnShard(s.ID)) == 0 {
@@ -73,23 +73,23 @@ func shardsWithout(img *image.Image, t *image.Topic) (n int) {
 	return n
 }
 
-// keptByNode refuses to change the topic.
+// checkNotInternal rejects changes to the offsets topic.
 func keptByNode(topic string) error {
 	if topic == offsetsTopic {
-		return faultf(invalidTopic, "topic %q shows what the node keeps for groups: it can't be changed or deleted", offsetsTopic)
+		return faultf(invalidTopic, "cannot alter or delete internal topic %q", offsetsTopic)
 	}
 	return nil
 }
 
-// takesRecords refuses topics that Kafka clients may not write to.
+// checkWritable rejects topics that Kafka clients may not produce to.
 func takesRecords(topic *image.Topic) error {
 	if topic.Name == offsetsTopic {
-		return faultf(invalidTopic, "topic %q takes no records: groups commit by OffsetCommit", offsetsTopic)
+		return faultf(invalidTopic, "cannot produce to internal topic %q; use OffsetCommit", offsetsTopic)
 	}
 	return nil
 }
 
-// showGroups has the first partition on each shard show the shard's groups.
+// attachGroupLog attaches a shard's group log to the offsets topic's first partition on that shard.
 func (f *Front) showGroups(p *partition) error {
 	if p.home.LocalID != 0 {
 		return nil
@@ -102,14 +102,14 @@ func (f *Front) showGroups(p *partition) error {
 	return nil
 }
 
-// readGroups is readPartition for the topic. An offset beyond the end is one that was given out: the last changes before a restart may have been
-// deletions, of which nothing is left. The reader waits there for the next change.
+// readGroups is readPartition for the offsets topic. An offset past the end can be valid: the last changes before a
+// restart may have been deletions, which leave no records. The reader waits at that offset for the next change.
 func (x *fetch) readGroups(ctx context.Context, p *fetching) error {
 	log := p.place.groups
 	end, seen := log.End()
 	p.start, p.end, p.seen = 0, message.Offset(end), message.Offset(seen)
 	if p.from < 0 || int64(p.from) > beyondGroups(&p.place) {
-		return fmt.Errorf("offset %d of topic %q, which has 0 to %d: %w", p.from, offsetsTopic, p.end, rocketcore.ErrOffsetOutOfRange)
+		return fmt.Errorf("offset %d of topic %q is outside the range 0 to %d: %w", p.from, offsetsTopic, p.end, rocketcore.ErrOffsetOutOfRange)
 	}
 	p.end = max(p.end, p.from)
 	p.stable = p.end
@@ -140,7 +140,7 @@ func (x *fetch) readGroups(ctx context.Context, p *fetching) error {
 	return nil
 }
 
-// batchesOf makes a batch of each run of records without a gap between their offsets.
+// batchesOf builds one batch per run of records with consecutive offsets.
 func batchesOf(records []grouplog.Record, term int64) (batches []rocketcore.Found) {
 	for len(records) > 0 {
 		n := 1
@@ -158,14 +158,14 @@ func batchesOf(records []grouplog.Record, term int64) (batches []rocketcore.Foun
 	return batches
 }
 
-// setTerm sets a term with a plain number: the type of terms belongs to a room below the core.
+// setTerm sets a term from an integer, because the term type belongs to a package below rocketcore.
 func setTerm[T ~uint64](term *T, number int64) { *term = T(number) }
 
-// messageSet is what consumers get that know no batches.
+// messageSet encodes records for consumers that do not support record batches.
 func (x *fetch) messageSet(records []grouplog.Record, batches []rocketcore.Found) []byte {
 	w := message.NewOldWriter(x.oldFormat())
 	for i := range batches {
-		_ = w.Begin(batches[i].Batch, batches[i].BaseOffset) // it is not compressed
+		_ = w.Begin(batches[i].Batch, batches[i].BaseOffset) // cannot fail: the batch is uncompressed
 		for _, r := range records[:batches[i].Count] {
 			w.Add(message.Offset(r.Offset), &message.Record{Timestamp: r.Time, Key: r.Key, Value: r.Value})
 		}
@@ -175,7 +175,7 @@ func (x *fetch) messageSet(records []grouplog.Record, batches []rocketcore.Found
 	return w.Bytes()
 }
 
-// offsetInGroups is partition.offsetFor for the topic.
+// offsetInGroups is partition.offsetFor for the offsets topic.
 func offsetInGroups(log *grouplog.Log, timestamp int64) (offset, at int64) {
 	var found grouplog.Record
 	var ok bool
@@ -198,7 +198,7 @@ func offsetInGroups(log *grouplog.Log, timestamp int64) (offset, at int64) {
 	return found.Offset, found.Time
 }
 
-// beyondGroups is an offset that none was given out above.
+// maxGroupLogOffset returns an upper bound for all offsets that the partition has ever served.
 func beyondGroups(p *partition) int64 {
 	end, _ := p.groups.End()
 	return max(end, rocketcore.FirstNumber(p.store.Now()+time.Second.Milliseconds()))

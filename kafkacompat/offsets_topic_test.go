@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// monitor reads __consumer_offsets as programs do that watch groups.
+// monitor consumes __consumer_offsets like a group monitoring tool.
 type monitor struct {
 	t      *testing.T
 	client *kgo.Client
@@ -32,7 +32,7 @@ func watchGroups(t *testing.T, n *groupNode) *monitor {
 	return &monitor{t, client}
 }
 
-// next waits for so many records and shows them.
+// next waits for count records and formats them.
 func (m *monitor) next(count int) (shown []string) {
 	m.t.Helper()
 	for len(shown) < count {
@@ -100,8 +100,8 @@ func commitOffset(t *testing.T, c net.Conn, name, member string, generation int3
 	}
 }
 
-// TestMonitorsReadGroups: what groups of either protocol do comes to who reads __consumer_offsets, each change once, also over a restart of the
-// node; who begins after it finds the newest of each.
+// TestMonitorsReadGroups: a consumer of __consumer_offsets sees each change of groups of either protocol once, even
+// across a node restart. A consumer that starts later sees the latest record per key.
 func TestMonitorsReadGroups(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -148,7 +148,7 @@ func TestMonitorsReadGroups(t *testing.T) {
 	}
 }
 
-// TestEveryVersionReadsGroups: Fetch, ListOffsets and OffsetForLeaderEpoch tell the same of where the topic begins and ends.
+// TestEveryVersionReadsGroups: Fetch, ListOffsets and OffsetForLeaderEpoch agree on the topic's start and end offsets.
 func TestEveryVersionReadsGroups(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -210,7 +210,7 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 	}
 }
 
-// TestNobodyChangesTheOffsetsTopic: neither its records, nor its configs and partitions; it can't be deleted.
+// TestOffsetsTopicIsReadOnly: its records, configs and partitions cannot be changed, and it cannot be deleted.
 func TestNobodyChangesTheOffsetsTopic(t *testing.T) {
 	d := openNode(t, Options{})
 	d.front.showOffsetsTopic(t.Context())

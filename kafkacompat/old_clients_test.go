@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// oldMessage is a message of format 0 or 1 as franz-go writes it.
+// oldMessage returns a message of format 0 or 1 as franz-go encodes it.
 func oldMessage(magic int8, timestamp int64, value string) []byte {
 	var b []byte
 	if magic == 0 {
@@ -32,7 +32,7 @@ func oldMessage(magic int8, timestamp int64, value string) []byte {
 	return b
 }
 
-// Old producers' sets become batches, with the topic's rules about time.
+// Message sets from old producers are converted to batches, under the topic's timestamp rules.
 func TestProduceOldFormats(t *testing.T) {
 	d := openNode(t, Options{})
 	orders, stamped := d.node.create("orders", 1, "max.message.bytes", "1000"), d.node.create("stamped", 1, "message.timestamp.type", "LogAppendTime")
@@ -83,7 +83,8 @@ func TestProduceOldFormats(t *testing.T) {
 	}
 }
 
-// Old consumers get message sets; a batch within a compressed one is whole, plain messages begin at the offset.
+// Old consumers get message sets. A compressed batch is returned whole; uncompressed messages start at the fetch
+// offset.
 func TestFetchOldFormats(t *testing.T) {
 	d := openNode(t, Options{})
 	orders, zstd := d.node.create("orders", 1), d.node.create("zstd", 1)
@@ -150,7 +151,7 @@ func TestListOffsetsOld(t *testing.T) {
 	}
 }
 
-// TestOldFranz: franz-go held to the versions of old brokers.
+// TestOldFranz runs franz-go restricted to the API versions of old brokers.
 func TestOldFranz(t *testing.T) {
 	d := openNode(t, Options{})
 	for name, versions := range map[string]*kversion.Versions{
@@ -161,7 +162,7 @@ func TestOldFranz(t *testing.T) {
 			"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(),
 		} {
 			if codec == "lz4" && (name == "0.8.0" || name == "0.9.0") {
-				continue // franz-go does not know the checksum that lz4 had in format 0
+				continue // franz-go does not support the lz4 checksum of format 0
 			}
 			t.Run(name+" "+codec, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -206,8 +207,8 @@ func TestOldFranz(t *testing.T) {
 	}
 }
 
-// KAFKA_STORAGE_ERROR came with Produce 4 and Fetch 6. Clients before that take what they do not know for final, so they get
-// NOT_LEADER_OR_FOLLOWER, which has them try again.
+// KAFKA_STORAGE_ERROR was added in Produce 4 and Fetch 6. Older clients treat unknown codes as fatal, so they get the
+// retriable NOT_LEADER_OR_FOLLOWER.
 func TestOldClientsKnowTheirErrors(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)

@@ -13,11 +13,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Earlier versions took a group's name as the client's bytes. One that is no UTF-8 is called otherwise now (text.Decode), and its
-// offsets still lie under those bytes, maybe in another shard, because the name also says which shard keeps them. They count until
-// the group commits anew, and go when it is deleted or by age, like those of any group.
+// Builds before 0.1.0 could store a group name as the client's raw bytes. A name that is not valid UTF-8 is decoded to
+// a different one (text.Decode), but its offsets remain under the raw name, possibly in another shard, because the name
+// determines the shard. They stay in effect until the group commits again, and are deleted with the group or expire
+// like any other offsets.
 
-// oldNames yields the bytes under which offsets of the group that is called name now are kept, and the shard that has them.
+// oldNames yields each legacy raw name that decodes to name, with the store that has its offsets.
 func (k shardKeeper) oldNames(name string, yield func(store *rocketcore.Store, old string)) {
 	if !strings.ContainsRune(name, utf8.RuneError) {
 		return
@@ -29,7 +30,7 @@ func (k shardKeeper) oldNames(name string, yield func(store *rocketcore.Store, o
 	})
 }
 
-// eachOldName yields every name that is no UTF-8, as far as this node has a replica of its shard.
+// eachOldName yields every group name that is not valid UTF-8, from all local replicas.
 func (k shardKeeper) eachOldName(yield func(store *rocketcore.Store, old string)) {
 	for shard := range k.node.Image().Shards() {
 		store, ok := k.node.Store(shard.ID)
@@ -44,7 +45,7 @@ func (k shardKeeper) eachOldName(yield func(store *rocketcore.Store, old string)
 	}
 }
 
-// withOld adds to a group's offsets those under old names, the latest for each queue in which it has none.
+// withOld adds the offsets stored under legacy names to a group's offsets: the latest one for each queue that has none.
 func (k shardKeeper) withOld(name string, have []group.Progress) []group.Progress {
 	var old []group.Progress
 	k.oldNames(name, func(store *rocketcore.Store, kept string) {
@@ -62,7 +63,7 @@ func (k shardKeeper) withOld(name string, have []group.Progress) []group.Progres
 	return have
 }
 
-// groupsWithOld adds to a shard's groups those whose offsets lie under old names and whose name now belongs to this shard.
+// groupsWithOld adds the groups whose offsets are stored under legacy names and whose decoded name maps to this shard.
 func (k shardKeeper) groupsWithOld(names []string) []string {
 	names = slices.DeleteFunc(names, func(name string) bool { return !utf8.ValidString(name) })
 	k.eachOldName(func(_ *rocketcore.Store, old string) {
@@ -73,7 +74,7 @@ func (k shardKeeper) groupsWithOld(names []string) []string {
 	return names
 }
 
-// forgetOld forgets under old names what a step forgets under the name that holds.
+// forgetOld applies the deletions in steps to the legacy names as well.
 func (k shardKeeper) forgetOld(ctx context.Context, steps []group.Step) error {
 	var err error
 	for _, s := range steps {

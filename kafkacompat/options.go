@@ -17,61 +17,61 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// Options of a front. The zero value of a field means its default; the switches are named so that off is the default.
+// Options configures a front. A zero field selects its default; boolean fields default to false.
 type Options struct {
 	NoAutoCreate   bool           // auto.create.topics.enable=false
 	NoDeleteTopics bool           // delete.topic.enable=false
-	Partitions     int32          // num.partitions: of topics created without a number. Default 1
-	Topics         image.Settings // what holds for topics that don't say otherwise. Default image.DefaultSettings
+	Partitions     int32          // num.partitions: the default partition count. Default 1
+	Topics         image.Settings // default topic configs. Default image.DefaultSettings
 
-	MaxFetchBytes    int           // of one Fetch answer (fetch.max.bytes). Default 55 MiB
-	FetchMemoryBytes int64         // of all Fetch answers that are being made or written. Default 256 MiB
-	FetchSessions    int           // fetch sessions (max.incremental.fetch.session.cache.slots). Default 1000; negative: none
-	ReadLeaders      bool          // send no consumer to a replica in its rack (replica.selector.class)
-	MaxFetchWait     time.Duration // the longest a Fetch may ask to wait. Default 5 minutes
-	RequestTimeout   time.Duration // where a request names no time-out, or none that is above zero. Default 30 s
+	MaxFetchBytes    int           // size limit of one Fetch response (fetch.max.bytes). Default 55 MiB
+	FetchMemoryBytes int64         // memory limit of all Fetch responses being built or written. Default 256 MiB
+	FetchSessions    int           // session limit (max.incremental.fetch.session.cache.slots). Default 1000; negative: no sessions
+	ReadLeaders      bool          // disables fetching from followers (replica.selector.class)
+	MaxFetchWait     time.Duration // upper limit of a Fetch's wait time. Default 5 minutes
+	RequestTimeout   time.Duration // for requests without a positive timeout. Default 30 s
 
-	Groups            group.Options // of group coordinators
-	Share             ShareOptions  // of share groups
-	MaxOffsetMetadata int           // UTF-16 units of an offset's metadata (offset.metadata.max.bytes). Default 4096
+	Groups            group.Options // group coordinator options
+	Share             ShareOptions  // share group options
+	MaxOffsetMetadata int           // limit of offset metadata in UTF-16 code units (offset.metadata.max.bytes). Default 4096
 
-	Transactions txn.Options // of transaction coordinators
-	// Leaders brings requests about a shard to the node that leads it; nil: this one is alone. Configure does not change it.
+	Transactions txn.Options // transaction coordinator options
+	// Leaders routes requests to a shard's leader; nil: single node. Configure does not change it.
 	Leaders *leader.Services
 	// Placement serves the placement requests of duolog's own tools; nil: they are ignored.
 	Placement Placement
 
-	// DelayLevels are what the header DELAY of a record refers to. Default message.DefaultDelayLevels.
+	// DelayLevels are the levels that a record's DELAY header selects. Default message.DefaultDelayLevels.
 	DelayLevels message.DelayLevels
 
-	// Nodes are those whose RocketMQ clients take part in the groups that a shard coordinates; nil: there are none.
+	// Nodes returns the nodes whose RocketMQ clients are members of a shard's groups; nil: none.
 	Nodes func(image.ShardID) group.Nodes
 
-	// Logins are the listeners whose clients have to log in, by name.
+	// Logins configures the listeners that require SASL authentication, by name.
 	Logins map[string]Login
 
-	// Lending keeps what share groups are lent in step with their committed offsets; nil: share groups are not served.
+	// LeaseManager keeps share group leases consistent with committed offsets; nil disables share groups.
 	Lending Lending
 
-	// Settings are the node's; nil: there are none that anybody could see or change.
+	// Settings are the node's settings; nil: none can be described or altered.
 	Settings Settings
 
-	// Authorizer says what clients may do; nil: everything. It can't be changed while the front serves.
+	// Authorizer authorizes clients; nil allows everything. Configure does not change it.
 	Authorizer *authorizer.Authorizer
-	// Quotas counts what clients take; nil: nobody does. It can't be changed, either.
+	// Quotas enforces client quotas; nil disables them. Configure does not change it.
 	Quotas *quota.Limits
 
-	// ParseFilter reads the filter of a group (consumer.filter); nil: groups have none.
+	// ParseFilter parses a group's filter (consumer.filter); nil disables filters.
 	ParseFilter func(expression string) (Filter, error)
 
-	SlowAfter time.Duration // requests that take longer are told of in the log (slow.request.ms); 0: none
+	SlowAfter time.Duration // slower requests are logged (slow.request.ms); 0: disabled
 
 	Logger  *slog.Logger
 	Metrics *metrics.Registry // may be nil
 	Now     func() time.Time  // default time.Now
 }
 
-// withDefaults fills zero fields.
+// withDefaults replaces zero fields with their defaults.
 func (o Options) withDefaults() Options {
 	fill(&o.Partitions, 1)
 	fill(&o.Topics, image.DefaultSettings())
@@ -100,20 +100,20 @@ func fill[T comparable](field *T, value T) {
 	}
 }
 
-// Validate names the first option that makes no sense.
+// Validate reports invalid options.
 func (o Options) Validate() error {
 	o = o.withDefaults()
 	switch {
 	case o.Partitions < 0:
-		return fmt.Errorf("kafka front: num.partitions must be above zero, it is %d", o.Partitions)
+		return fmt.Errorf("kafka front: num.partitions must be positive, got %d", o.Partitions)
 	case o.MaxFetchBytes < 0 || o.FetchMemoryBytes < int64(o.MaxFetchBytes):
-		return fmt.Errorf("kafka front: fetch.max.bytes is %d, memory for fetches %d: one fetch must fit",
+		return fmt.Errorf("kafka front: fetch.max.bytes (%d) must be positive and at most the fetch memory (%d)",
 			o.MaxFetchBytes, o.FetchMemoryBytes)
 	case o.MaxFetchWait < 0 || o.RequestTimeout < 0:
-		return fmt.Errorf("kafka front: time-outs must be above zero, they are %v and %v", o.MaxFetchWait, o.RequestTimeout)
+		return fmt.Errorf("kafka front: timeouts must be positive, got %v and %v", o.MaxFetchWait, o.RequestTimeout)
 	}
 	if o.MaxOffsetMetadata < 0 || o.MaxOffsetMetadata > math.MaxUint16 {
-		return fmt.Errorf("kafka front: offset.metadata.max.bytes is %d, must lie in 0..%d", o.MaxOffsetMetadata, math.MaxUint16)
+		return fmt.Errorf("kafka front: offset.metadata.max.bytes is %d, must be in 0..%d", o.MaxOffsetMetadata, math.MaxUint16)
 	}
 	return errors.Join(o.Groups.Validate(), o.Share.Validate(), o.Transactions.Validate())
 }

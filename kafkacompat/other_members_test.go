@@ -22,7 +22,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// oneNode serves clients of RocketMQ.
+// oneNode is a single node that serves RocketMQ clients.
 type oneNode struct{ clients *group.Clients }
 
 func (oneNode) Serving() []int32 { return []int32{1} }
@@ -31,7 +31,7 @@ func (n oneNode) Clients(ctx context.Context, _ int32, after group.Place) (group
 	return n.clients.After(ctx, after)
 }
 
-// consumer is a client that takes part in groups.
+// consumer returns a RocketMQ client that is a member of groups.
 func consumer(session int64, host string, groups ...string) group.Client {
 	c := group.Client{ClientKey: group.ClientKey{Node: 1, Session: session}, ID: host + "@41", Host: host}
 	for _, name := range groups {
@@ -41,8 +41,8 @@ func consumer(session int64, host string, groups ...string) group.Client {
 	return c
 }
 
-// TestMembersOfAnotherFront: consumers that take part in a group by another front are seen by administrators, and keep a group
-// from being deleted.
+// TestRocketMQMembersAreDescribed: admin requests show RocketMQ consumers as group members, and they prevent the
+// group's deletion.
 func TestMembersOfAnotherFront(t *testing.T) {
 	t.Parallel()
 	clients := group.NewClients(1)
@@ -71,7 +71,7 @@ func TestMembersOfAnotherFront(t *testing.T) {
 	m := connect(kgo.ConsumerGroup("mixed"), kgo.ConsumeTopics("orders"), kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, all map[string][]int32) {
 		select {
 		case assigned <- len(all["orders"]):
-		default: // it was assigned before
+		default: // already assigned
 		}
 	}))
 	if partitions := <-assigned; partitions != 2 {
@@ -131,8 +131,8 @@ func TestMembersOfAnotherFront(t *testing.T) {
 	}
 }
 
-// TestWaitingMembersHoldNoFrames: a JoinGroup may wait for minutes, and what its bytes hold of the listener's budget is given
-// back before.
+// TestWaitingMembersHoldNoFrames: a JoinGroup may wait for minutes, so it first returns its frame to the listener's
+// memory budget.
 func TestWaitingMembersHoldNoFrames(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: group.Options{InitialRebalanceDelay: time.Hour, MaxSessionTimeout: 2 * time.Hour}})
 	n.loaded()

@@ -8,47 +8,46 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// partition is a partition that this node leads, as a rule, with what is needed to act on it.
+// partition is a resolved partition with its shard and store. This node normally leads it.
 type partition struct {
 	topic *image.Topic
-	name  string // as Kafka clients know the topic
+	name  string // the topic's Kafka name
 	home  image.Placement
 	shard *image.Shard
 	queue message.Queue
 	store *rocketcore.Store
 
-	groups *grouplog.Log // of the topic that shows what is kept for groups; nil for all others
+	groups *grouplog.Log // set only for __consumer_offsets
 
-	followed bool // another node leads it, and this one answers consumers all the same; see fetch_follower.go
+	followed bool // this node serves fetches as a follower; see fetch_follower.go
 }
 
-// epoch is the partition's leader epoch, as Metadata answers give it.
+// epoch returns the partition's leader epoch, as Metadata reports it.
 func (p *partition) epoch() int32 { return p.home.LeaderEpoch(p.shard.Term) }
 
-// newestEpoch is epoch, or a newer one that the replica here has heard of before the metadata.
+// newestEpoch returns epoch, or a newer epoch that the local replica has learned before the metadata.
 func (p *partition) newestEpoch() int32 {
 	_, term := p.store.Log().Leader()
 	return max(p.epoch(), p.home.LeaderEpoch(int64(term)))
 }
 
-// maxPartitionsAsked bounds the partitions that one request about them may name: an answer is some dozens of times its
-// question, and the work is more.
+// maxRequestPartitions limits the partitions in one request, because a response is dozens of times larger than its
+// request and costs even more work.
 const maxPartitionsAsked = 100_000
 
-// tooManyPartitions sums up a request's partitions, topic by topic; such a request closes its connection.
+// tooManyPartitions returns an error if a request has too many partitions. The caller closes the connection.
 func tooManyPartitions[T any](topics []T, partitions func(*T) int) error {
 	n := 0
 	for i := range topics {
 		n += partitions(&topics[i])
 	}
 	if n > maxPartitionsAsked {
-		return faultf(invalidRequest, "%d partitions in one request, at most %d are taken", n, maxPartitionsAsked)
+		return faultf(invalidRequest, "request has %d partitions, the limit is %d", n, maxPartitionsAsked)
 	}
 	return nil
 }
 
-// topicNamed finds a topic by the name that Kafka clients know it by: its own, or for RocketMQ's %RETRY% and %DLQ% topics
-// the alias.
+// topicNamed finds a topic by its Kafka name: its own name or, for RocketMQ's %RETRY% and %DLQ% topics, its alias.
 func (f *Front) topicNamed(img *image.Image, name string) (*image.Topic, error) {
 	if t, ok := img.Resolve(name); ok {
 		if known, ok := t.KafkaName(); ok && known == name {
@@ -62,7 +61,7 @@ func (f *Front) topicNamed(img *image.Image, name string) (*image.Topic, error) 
 	return nil, err
 }
 
-// notMade is why a topic is not there that would be made elsewhere.
+// autoCreateDisabledError annotates an unknown topic error when auto-creation is disabled.
 type notMade struct{ error }
 
 func (n notMade) Error() string {
@@ -76,10 +75,10 @@ func topicWithID(img *image.Image, id image.UUID) (*image.Topic, error) {
 	if t, ok := img.TopicByID(id); ok {
 		return t, nil
 	}
-	return nil, faultf(unknownTopicID, "no topic has the id %s", image.FormatUUID(id))
+	return nil, faultf(unknownTopicID, "unknown topic id %s", image.FormatUUID(id))
 }
 
-// topicOf finds the topic of a request that names topics by id from some version on.
+// topicOf finds a topic by name or by id, depending on the request version.
 func (f *Front) topicOf(img *image.Image, name string, id image.UUID, byID bool) (*image.Topic, error) {
 	if byID {
 		return topicWithID(img, id)
@@ -87,15 +86,15 @@ func (f *Front) topicOf(img *image.Image, name string, id image.UUID, byID bool)
 	return f.topicNamed(img, name)
 }
 
-// partitionOf finds a partition of the topic that this node leads.
+// partitionOf finds a partition that this node leads.
 //
-// The error is UNKNOWN_TOPIC_OR_PARTITION or NOT_LEADER_OR_FOLLOWER; with the latter the partition is still filled in as
-// far as it is known, so that an answer can name the leader.
+// The error is UNKNOWN_TOPIC_OR_PARTITION or NOT_LEADER_OR_FOLLOWER. With the latter, the partition is still filled in
+// as far as it is known, so that the response can name the leader.
 func (f *Front) partitionOf(img *image.Image, topic *image.Topic, number int32) (partition, error) {
 	name, _ := topic.KafkaName()
 	p := partition{topic: topic, name: name, queue: message.Queue{Topic: topic.ID, Number: number}}
 	if number < 0 || int(number) >= len(topic.Queues) {
-		return p, faultf(unknownTopicOrPartition, "topic %q has %d partitions, there is no number %d", name, len(topic.Queues), number)
+		return p, faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), number)
 	}
 	p.home = topic.Queues[number]
 	shard, ok := img.Shard(p.home.Shard)
@@ -116,21 +115,22 @@ func (f *Front) partitionOf(img *image.Image, topic *image.Topic, number int32) 
 	return p, nil
 }
 
-// checkEpoch compares the leader epoch that a client knows with ours (KIP-320); -1 means that it knows none.
+// checkEpoch validates the client's current leader epoch (KIP-320); -1 means that the client has none.
 func (p *partition) checkEpoch(known int32) error {
 	switch current := p.epoch(); {
 	case known < 0 || known == current:
 		return nil
 	case known < current:
-		return faultf(fencedLeaderEpoch, "leader epoch %d is over, it is %d", known, current)
+		return faultf(fencedLeaderEpoch, "leader epoch %d is older than the current epoch %d", known, current)
 	default:
-		return faultf(unknownLeaderEpoch, "leader epoch %d is not known here yet, it is %d", known, current)
+		return faultf(unknownLeaderEpoch, "leader epoch %d is newer than the current epoch %d", known, current)
 	}
 }
 
-// endOfEpoch finds the greatest leader epoch at or below the given one under which anything was written, and the offset
-// behind it. If the log that is kept begins later, the epoch ended where that begins, as in Kafka (LeaderEpochFileCache.endOffsetFor).
-// So it is, too, for an epoch of an earlier topic of this name: who read that one goes on at this one's start.
+// endOfEpoch returns the greatest leader epoch at or below the given one that has records, and its end offset. If the
+// retained log starts later, the epoch ends at the log start offset, as in Kafka (LeaderEpochFileCache.endOffsetFor).
+// The same holds for an epoch of a deleted topic with the same name: its consumers continue at the start of the new
+// topic.
 func (p *partition) endOfEpoch(epoch int32) (int32, message.Offset, error) {
 	if epoch >= p.home.EpochBase {
 		term, end, ok, err := atTerm(p.store.OffsetAtTerm, p.queue, int64(epoch-p.home.EpochBase))
@@ -142,13 +142,13 @@ func (p *partition) endOfEpoch(epoch int32) (int32, message.Offset, error) {
 	return epoch, bounds.Start, err
 }
 
-// atTerm calls Store.OffsetAtTerm with plain numbers: the type of terms belongs to a room below the core.
+// atTerm calls Store.OffsetAtTerm with integers, because the term type belongs to a package below rocketcore.
 func atTerm[T ~uint64](find func(message.Queue, T) (T, message.Offset, bool, error), q message.Queue, term int64) (int64, message.Offset, bool, error) {
 	known, end, ok, err := find(q, T(term))
 	return int64(known), end, ok, err
 }
 
-// endpoint is the address of a node on the listener by which the client came in; false if clients can't reach it there.
+// endpoint returns a node's address on the client's listener, or false if the node is not reachable there.
 func endpoint(img *image.Image, node image.NodeID, listener string) (image.Listener, bool) {
 	n, ok := img.Node(node)
 	if !ok || n.Fenced {

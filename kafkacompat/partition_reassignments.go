@@ -12,11 +12,12 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// AlterPartitionReassignments, v0-v1, and ListPartitionReassignments, v0: moves partitions to other replicas (KIP-455).
+// AlterPartitionReassignments, v0-v1, and ListPartitionReassignments, v0 (KIP-455): move partitions to other replicas.
 //
-// v1 may forbid that the number of replicas changes (KIP-860). A partition has the replicas of its shard, so all partitions of a
-// shard move together, those of other topics too: to ask for different nodes for two of them is refused in a sentence. What is on
-// its way is listed until the shard does without the old replicas; until then it can be called back, or sent elsewhere.
+// v1 may forbid changing the replication factor (KIP-860). A partition has the replicas of its shard, so all partitions
+// of a shard move together, including those of other topics. Conflicting assignments for one shard are rejected with an
+// error message. A reassignment is listed until the shard has removed its old replicas; until then it can be canceled
+// or replaced.
 
 func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterPartitionAssignmentsRequest)
@@ -66,11 +67,11 @@ func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// moves are the shards that a request wants on other nodes.
+// moves holds a request's target nodes by shard.
 type moves map[image.ShardID]*move
 
 type move struct {
-	nodes []int32 // nil: those that it had
+	nodes []int32 // nil: cancel the reassignment
 	err   error
 }
 
@@ -80,12 +81,12 @@ func (m moves) add(shard image.ShardID, nodes []int32) {
 	case had == nil:
 		m[shard] = &move{nodes: nodes}
 	case !slices.Equal(had.nodes, nodes):
-		had.err = faultf(invalidReplicaAssignment, "partitions of one shard are asked to go to the nodes %v and to %v; they move together", had.nodes, nodes)
+		had.err = faultf(invalidReplicaAssignment, "partitions of one shard move together, but were assigned to nodes %v and %v", had.nodes, nodes)
 	}
 }
 
-// begin has the shards move that are not there yet. Those that are there are pinned as well, or the balancer would
-// move them to make up for the others.
+// begin starts moving the shards that are not on their target nodes. Those that are already there are pinned as well,
+// or the balancer would move them to make up for the others.
 func (m moves) begin(ctx context.Context, node Node, img *image.Image) {
 	for id, move := range m {
 		shard, ok := img.Shard(id)
@@ -100,11 +101,11 @@ func (m moves) begin(ctx context.Context, node Node, img *image.Image) {
 	}
 }
 
-// reassign says why a partition can't get these replicas, or those that it had before it began to move.
+// checkReassignment validates a partition's target replicas, or the cancellation of its reassignment.
 func reassign(img *image.Image, topic *image.Topic, asked *kmsg.AlterPartitionAssignmentsRequestTopicPartition, keepsFactor bool) error {
 	name, _ := topic.KafkaName()
 	if asked.Partition < 0 || int(asked.Partition) >= len(topic.Queues) {
-		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, there is no number %d", name, len(topic.Queues), asked.Partition)
+		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), asked.Partition)
 	}
 	shard, ok := img.Shard(topic.Queues[asked.Partition].Shard)
 	if !ok {
@@ -112,28 +113,28 @@ func reassign(img *image.Image, topic *image.Topic, asked *kmsg.AlterPartitionAs
 	}
 	if asked.Replicas == nil {
 		if shard.Before == nil {
-			return faultf(noReassignmentInProgress, "partition %d of %q is not being moved", asked.Partition, name)
+			return faultf(noReassignmentInProgress, "partition %d of %q has no reassignment in progress", asked.Partition, name)
 		}
 		return nil
 	}
 	if len(asked.Replicas) == 0 {
-		return faultf(invalidReplicaAssignment, "partition %d of %q: no replicas are named", asked.Partition, name)
+		return faultf(invalidReplicaAssignment, "partition %d of %q: replica list is empty", asked.Partition, name)
 	}
 	seen := map[int32]bool{}
 	for _, node := range asked.Replicas {
 		if _, known := img.Node(image.NodeID(node)); !known || seen[node] {
-			return faultf(invalidReplicaAssignment, "partition %d of %q: node %d does not exist, or is named twice", asked.Partition, name, node)
+			return faultf(invalidReplicaAssignment, "partition %d of %q: node %d is unknown or listed twice", asked.Partition, name, node)
 		}
 		seen[node] = true
 	}
 	if keepsFactor && len(asked.Replicas) != len(shard.Replicas) {
-		return faultf(invalidReplicationFactor, "partition %d of %q has %d replicas, and their number is not to change",
+		return faultf(invalidReplicationFactor, "partition %d of %q has %d replicas, and the request forbids changing the replication factor",
 			asked.Partition, name, len(shard.Replicas))
 	}
 	return nil
 }
 
-// nodesOf are the nodes that hold a shard's replicas.
+// nodesOf returns the nodes that hold a shard's replicas.
 func nodesOf(shard *image.Shard) []int32 {
 	nodes := make([]int32, len(shard.Replicas))
 	for i, r := range shard.Replicas {
@@ -142,7 +143,7 @@ func nodesOf(shard *image.Shard) []int32 {
 	return nodes
 }
 
-// missing are the nodes of one list that another does not have.
+// missing returns the nodes of the first list that are not in the second.
 func missing(from, in []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(from), func(node int32) bool { return slices.Contains(in, node) })
 }
@@ -155,8 +156,8 @@ func numbers(nodes []image.NodeID) []int32 {
 	return list
 }
 
-// listPartitionReassignments answers by all that the metadata quorum has committed, as Kafka's controller does: whoever is told that nothing moves
-// any more may stop a node for good.
+// listPartitionReassignments reflects everything that the metadata quorum has committed, as Kafka's controller does: an
+// operator who sees no reassignment may remove a node permanently.
 func (f *Front) listPartitionReassignments(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {

@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Tools ask for the configs of all topics at once, and most topics have none of their own: their answers are the same but for the name. So
-// these are encoded once, and an answer about any number of them fits.
+// Tools request the configs of all topics at once. Most topics are plain: they have no overrides, so their entries
+// differ only in the name. Their configs are encoded once and shared, so that a response for any number of topics fits
+// in memory.
 
-// plainCost is what a plain topic takes in an answer, without its name.
+// plainCost is the memory cost of a plain topic in a response, excluding its name.
 const plainCost = 128
 
-// plainTopics says which of the resources are topics that have no configs of their own, and are asked for all.
+// plainTopics reports which resources are topics without overrides for which all configs are requested.
 func (f *Front) plainTopics(req *kmsg.DescribeConfigsRequest) []bool {
 	img, plain := f.node.Image(), make([]bool, len(req.Resources))
 	for i := range req.Resources {
@@ -27,22 +28,22 @@ func (f *Front) plainTopics(req *kmsg.DescribeConfigsRequest) []bool {
 	return plain
 }
 
-// plainConfigs is an answer in which plain topics share their configs.
+// plainConfigs is a response in which plain topics share their configs.
 type plainConfigs struct {
 	*kmsg.DescribeConfigsResponse
 	plain  []bool // by resource
 	shared []kmsg.DescribeConfigsResponseResourceConfig
 }
 
-// AppendTo encodes the answer in one piece.
+// AppendTo appends the whole response to b.
 func (c *plainConfigs) AppendTo(b []byte) []byte {
 	return slices.Concat(c.pieces(b)...)
 }
 
-// pieces encodes the answer; the first piece begins with b.
+// pieces encodes the response as buffers. The first buffer starts with b.
 func (c *plainConfigs) pieces(b []byte) (all net.Buffers) {
 	flexible := c.IsFlexible()
-	none, beforeConfigs := []byte{0xff, 0xff}, 7 // the code, no sentence, the type, and the length of a name
+	none, beforeConfigs := []byte{0xff, 0xff}, 7 // error code, null message, type and name length
 	b = binary.BigEndian.AppendUint32(b, uint32(c.ThrottleMillis))
 	if flexible {
 		none, beforeConfigs = []byte{0}, 5
@@ -73,7 +74,7 @@ func (c *plainConfigs) pieces(b []byte) (all net.Buffers) {
 	return append(all, b)
 }
 
-// encode encodes one resource, by taking away from an answer what stands around it.
+// encode encodes one resource by stripping the envelope from a single-resource response.
 func (c *plainConfigs) encode(r kmsg.DescribeConfigsResponseResource) []byte {
 	one := kmsg.DescribeConfigsResponse{Version: c.Version, Resources: []kmsg.DescribeConfigsResponseResource{r}}
 	b := one.AppendTo(nil)

@@ -15,24 +15,24 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Produce, v0-v13: one record batch, format 2, per partition; before v3 also message sets of format 0 and 1, which become a
-// batch before anybody else sees them.
+// Produce, v0-v13: one record batch of format 2 per partition. Before v3, message sets of format 0 and 1 are also
+// accepted, and are converted to a batch on arrival.
 //
-// v1 throttle time; v2 log append time; v3 transactional id; v5 log start offset; v7 zstd allowed; v8 record errors and error
-// message (KIP-467); v9 flexible; v10 the current leader beside NOT_LEADER_OR_FOLLOWER (KIP-951); v11, v12 transactions only;
-// v13 topic ids.
+// v1 throttle time; v2 log append time; v3 transactional id; v5 log start offset; v7 zstd allowed; v8 record errors and
+// error message (KIP-467); v9 flexible; v10 the current leader with NOT_LEADER_OR_FOLLOWER (KIP-951); v11, v12
+// transactions only; v13 topic ids.
 //
-// Phase one checks every batch and proposes it, in request order, which fixes its place in the log. Phase two waits for
-// the results. acks=1 is answered like acks=-1, when a majority has the batch: a shard has no weaker promise to give.
-// acks=0 has no answer; if a partition fails the connection closes, which is all that such a client can notice.
+// Phase one validates and proposes every batch in request order, which fixes its position in the log. Phase two waits
+// for the results. acks=1 behaves like acks=-1 and waits for a majority, because a shard offers no weaker guarantee.
+// acks=0 has no response; if a partition fails, the connection is closed, which is the only way to signal the error.
 
-// appending is one partition of a request on its way.
+// partitionAppend is the in-flight append to one partition of a request.
 type appending struct {
 	place   partition
 	pending *rocketcore.Pending // nil if err is set
-	err     error               // refused before it was proposed
-	logTime bool                // the topic's records take the log's time
-	bytes   int                 // of the batch
+	err     error               // set if the batch was rejected before it was proposed
+	logTime bool                // the topic uses LogAppendTime
+	bytes   int                 // batch size
 }
 
 func (f *Front) produce(r *kafka.Request) kafka.Reply {
@@ -69,7 +69,7 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 		f.appendHeld(r, req, appends, held)
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		if !allDone(appends) { // else there is nothing to wait for
+		if !allDone(appends) { // a timeout is needed only for pending appends
 			waiting, cancel := context.WithTimeout(ctx, f.timeout(req.TimeoutMillis))
 			defer cancel()
 			ctx = waiting
@@ -81,7 +81,7 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// producing is a request's memory in one piece, as far as it names one partition.
+// produceBuffers holds the memory of a single-partition request in one allocation.
 type producing struct {
 	appends    [1]appending
 	response   kmsg.ProduceResponse
@@ -103,11 +103,11 @@ func allDone(appends []appending) bool {
 	return true
 }
 
-// refuseProduce finds what is wrong with the request as a whole.
+// checkProduce validates the request-level fields.
 func (f *Front) refuseProduce(img *image.Image, req *kmsg.ProduceRequest) error {
 	switch {
 	case req.Acks < -1 || req.Acks > 1:
-		return faultf(invalidRequiredAcks, "acks is %d, it may be -1, 0 or 1", req.Acks)
+		return faultf(invalidRequiredAcks, "acks is %d, must be -1, 0 or 1", req.Acks)
 	case req.TransactionID != nil:
 		return f.refuseTransaction(img, *req.TransactionID)
 	}
@@ -121,7 +121,7 @@ func countPartitions(req *kmsg.ProduceRequest) (n int) {
 	return n
 }
 
-// timeout is a request's own time-out, or the front's where it names none.
+// timeout returns the request's timeout, or the front's default if the request has none.
 func (f *Front) timeout(millis int32) time.Duration {
 	if millis <= 0 {
 		return f.options().RequestTimeout
@@ -129,7 +129,8 @@ func (f *Front) timeout(millis int32) time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
-// startAppend checks one partition's batch and proposes it. One of a transaction waits.
+// startAppend validates and proposes one partition's batch. A transactional batch is returned instead, to be proposed
+// after verification.
 func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Request, part *kmsg.ProduceRequestTopicPartition) (appending, *rocketcore.Append) {
 	place, err := f.partitionOf(img, topic, part.Partition)
 	if err != nil {
@@ -141,7 +142,7 @@ func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Reque
 		return appending{place: place, err: err}, nil
 	}
 	a := rocketcore.Append{Queue: place.queue, Batch: batch.Batch, Keyless: batch.keyless, LogAppendTime: settings.LogAppendTime, Memory: r.Memory}
-	a.HasTagHash = !batch.steers // no record has a tag: RocketMQ's consumers of some tag need not look inside
+	a.HasTagHash = !batch.steers // no record has a tag, so RocketMQ tag filters can skip the batch
 	if batch.steers && !topic.HeadersAreData() {
 		if err := f.delay(&a, place.store.Now()); err != nil {
 			return appending{place: place, err: fmt.Errorf("topic %q: %w", place.name, err)}, nil
@@ -153,7 +154,7 @@ func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Reque
 	case !batch.IsTransactional():
 		out.pending = place.store.Append(a)
 	case a.Due != 0 || a.Parts != nil:
-		out.err = faultf(invalidRecord, "topic %q: a record of a transaction can't be delayed", place.name)
+		out.err = faultf(invalidRecord, "topic %q: transactional records cannot be delayed", place.name)
 	default:
 		held := a
 		return out, &held
@@ -169,7 +170,7 @@ func firstFailure(ctx context.Context, appends []appending) error {
 			_, err = appends[i].pending.Wait(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("acks=0, so closing is the only answer: %w", err)
+			return fmt.Errorf("produce with acks=0 failed, closing the connection: %w", err)
 		}
 	}
 	return nil
@@ -210,7 +211,7 @@ func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg
 	return resp
 }
 
-// finishAppend waits for one partition and fills its answer.
+// finishAppend waits for one partition's append and fills in its response.
 func (f *Front) finishAppend(ctx context.Context, r *kafka.Request, a *appending, part *kmsg.ProduceResponseTopicPartition) {
 	err := a.err
 	if err == nil {
@@ -237,7 +238,7 @@ func (f *Front) finishAppend(ctx context.Context, r *kafka.Request, a *appending
 	}
 }
 
-// startBeside is where the partition starts, told along with an error that came of looking into the records, and -1 with others
+// logStartForError returns the log start offset to send with a record validation error, and -1 for other errors
 // (ReplicaManager.appendRecordsToLeader).
 func (a *appending) startBeside(err error) int64 {
 	switch codeOf(err) {
@@ -254,13 +255,13 @@ func (a *appending) startBeside(err error) int64 {
 	return int64(bounds.Start)
 }
 
-// complainOf logs why records were not stored, unless that happens while nobody does anything wrong: clients with old metadata
-// look for the leader. Of a majority that is lost the node itself tells.
+// logAppendError logs why records were not stored. Routine errors get only debug level: clients with stale metadata
+// find the leader by themselves, and the node logs a lost majority elsewhere.
 func (f *Front) complainOf(r *kafka.Request, a *appending, partition int32, err error) {
 	switch codeOf(err) {
 	case notLeaderOrFollower, unknownTopicOrPartition, unknownTopicID, notEnoughReplicas, notEnoughReplicasAfter:
-		f.log.Debug("records were not stored", "queue", a.place.queue, "err", err)
+		f.log.Debug("produce failed", "queue", a.place.queue, "err", err)
 		return
 	}
-	f.complaints.about(r.Conn, "records were not stored", "topic", a.place.name, "partition", partition, "version", r.Version, "err", err)
+	f.complaints.about(r.Conn, "produce failed", "topic", a.place.name, "partition", partition, "version", r.Version, "err", err)
 }

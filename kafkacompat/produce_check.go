@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// checkBatch validates a partition's records in Kafka's order (ProduceRequest.validateRecords, LogValidator), and makes what is
-// stored of them.
+// checkBatch validates a partition's records in Kafka's order (ProduceRequest.validateRecords, LogValidator) and
+// returns the batch to store.
 func (f *Front) checkBatch(topic string, records []byte, s image.Settings, version int16) (checkedBatch, error) {
 	batch, err := f.takeBatch(topic, records, s, version)
 	var checked message.Checked
@@ -30,14 +30,14 @@ func (f *Front) checkBatch(topic string, records []byte, s image.Settings, versi
 	return checkedBatch{batch, checked.SystemNames, !checked.SystemNames && checked.NullKeys == batch.Count()}, nil
 }
 
-// checkedBatch is a batch that may be stored.
+// checkedBatch is a validated batch.
 type checkedBatch struct {
 	message.Batch
-	steers  bool // a header has a name by which RocketMQ's clients steer what is done with a message
-	keyless bool // no record has a key, nor a header that names one
+	steers  bool // a record has a header named like a RocketMQ system property
+	keyless bool // no record has a key or a header that carries one
 }
 
-// takeBatch finds the one batch that a partition's records are, and checks all but the records in it.
+// takeBatch parses a partition's records as a single batch, and validates everything except the individual records.
 func (f *Front) takeBatch(topic string, records []byte, s image.Settings, version int16) (message.Batch, error) {
 	limits := batchLimits(s)
 	if version < 3 && message.IsOldFormat(records) {
@@ -57,13 +57,13 @@ func (f *Front) takeBatch(topic string, records []byte, s image.Settings, versio
 	return batch, batch.CheckProduced()
 }
 
-// formError is what checkForm finds.
+// formError wraps an error of checkForm.
 type formError struct{ error }
 
 func (e *formError) Unwrap() error { return e.error }
 
-// checkForm is what Kafka looks at before it opens the log: whether there is one batch, of a format and in a codec that the
-// version may carry. What is cut short is left to later.
+// checkForm runs the checks that Kafka makes before it opens the log: there is exactly one batch, with a format and
+// codec that the version supports. Truncated batches are detected later.
 func checkForm(records []byte, version int16) error {
 	if len(records) == 0 {
 		return faultf(invalidRecord, "no record batch")
@@ -74,17 +74,17 @@ func checkForm(records []byte, version int16) error {
 	first := message.Batch(records)
 	switch {
 	case first.Magic() != 2:
-		return faultf(invalidRecord, "records of format %d; Produce version %d carries format 2", first.Magic(), version)
+		return faultf(invalidRecord, "records have format %d, but Produce version %d requires format 2", first.Magic(), version)
 	case first.Codec() == message.CodecZstd && version < 7:
-		return faultf(unsupportedCompression, "zstd needs Produce version 7, this is %d", version)
+		return faultf(unsupportedCompression, "zstd requires Produce version 7, got version %d", version)
 	case first.Length() >= 0 && int(first.Length())+12 < len(records):
 		return faultf(invalidRecord, "a partition's records must be exactly one batch")
 	}
 	return nil
 }
 
-// checkRecords looks at every record, as Kafka does: what is stored here is read by others, and none of them should find
-// that it can't be. A producer may be wrong about the batch's greatest time, which is then corrected.
+// checkRecords validates every record, as Kafka does, so that consumers never receive unreadable data. It corrects the
+// batch's max timestamp if the producer set a wrong one.
 func (f *Front) checkRecords(batch message.Batch, s image.Settings) (message.Checked, error) {
 	checked, err := batch.CheckRecords(message.RecordRules{
 		Now: f.options().Now().UnixMilli(), LogAppendTime: s.LogAppendTime,
@@ -96,8 +96,8 @@ func (f *Front) checkRecords(batch message.Batch, s image.Settings) (message.Che
 	return checked, err
 }
 
-// timeBound converts a config in ms for RecordRules, whose zero value is no bound: what a Duration can't hold is none, and a bound of
-// 0 ms is one below a millisecond.
+// timeBound converts a config in ms for RecordRules, where zero means no bound. A value that overflows a Duration
+// becomes no bound, and 0 ms becomes 1 ns.
 func timeBound(ms int64) time.Duration {
 	if ms > int64(1<<63-1)/int64(time.Millisecond) {
 		return 0
@@ -105,7 +105,8 @@ func timeBound(ms int64) time.Duration {
 	return max(time.Duration(ms)*time.Millisecond, 1)
 }
 
-// batchLimits are a topic's. max.message.bytes=0 takes no batch; in Limits, 0 is the default.
+// batchLimits returns a topic's batch limits. max.message.bytes=0 rejects every batch, whereas 0 in Limits selects the
+// default.
 func batchLimits(s image.Settings) message.Limits {
 	return message.Limits{MaxBatchBytes: max(int(s.MaxMessageBytes), 1)}
 }

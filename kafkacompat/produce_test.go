@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// aBatchNow is a batch of the present time.
+// aBatchNow returns a batch with the current timestamp.
 func aBatchNow(o message.BuildOptions, values ...string) message.Batch {
 	records := make([]message.Record, len(values))
 	for i, v := range values {
@@ -58,7 +58,7 @@ func TestProduceEveryCodec(t *testing.T) {
 	}
 }
 
-// A batch sent again has the offset it had the first time, for each of the last five, and is stored once.
+// A retry of any of the last five batches returns the original offset and is not stored again.
 func TestIdempotentRetry(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -135,7 +135,7 @@ func TestProduceRefusals(t *testing.T) {
 	}
 }
 
-// One partition's failure is not another's.
+// A failure in one partition does not affect the others.
 func TestProduceIsPartitionByPartition(t *testing.T) {
 	d := openNode(t, Options{})
 	orders, audit := d.node.create("orders", 2), d.node.create("audit", 1)
@@ -168,7 +168,7 @@ func TestAcksZero(t *testing.T) {
 	if base := mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "y")); base != 3 {
 		t.Errorf("after three records without acks the next is at %d", base)
 	}
-	// A failure can only be told by closing.
+	// Closing the connection is the only way to report a failure.
 	send(t, c, produceRequest(orders, 5, 0, aBatchNow(message.BuildOptions{}, "x")), 9)
 	if rest, _ := io.ReadAll(c); len(rest) > 0 {
 		t.Errorf("acks=0 was answered with % x", rest)
@@ -193,7 +193,7 @@ func TestLogAppendTime(t *testing.T) {
 	}
 }
 
-// Requests sent one after the other without waiting keep their order in the log and in the answers.
+// Pipelined requests keep their order in the log and in the responses.
 func TestPipelinedProduce(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -218,7 +218,8 @@ func TestPipelinedProduce(t *testing.T) {
 	}
 }
 
-// A topic's compression.type is what its batches are stored in; what a batch says otherwise stays, an idempotent retry is one.
+// Batches are stored with the topic's compression.type. Their other fields are preserved, so an idempotent retry is
+// still detected.
 func TestCompressionType(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
@@ -253,7 +254,7 @@ func TestCompressionType(t *testing.T) {
 	}
 }
 
-// A topic's compression.*.level says how hard its codec tries.
+// A topic's compression.*.level sets the level of its codec.
 func TestCompressionLevel(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
@@ -274,7 +275,7 @@ func TestCompressionLevel(t *testing.T) {
 	}
 }
 
-// What a producer did wrong stands in the log with its address and software, a line a second at most.
+// Producer errors are logged with the client's address and software, at most once per second.
 func TestRefusedProducersAreNamed(t *testing.T) {
 	begun := time.Now()
 	var passed atomic.Int64
@@ -313,7 +314,7 @@ func TestRefusedProducersAreNamed(t *testing.T) {
 	}
 }
 
-// The index knows of a batch without tags that it has none; one with tags has to be looked into.
+// The index records that a batch has no tags; a batch with tags must be scanned.
 func TestProduceTellsOfTags(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -328,7 +329,7 @@ func TestProduceTellsOfTags(t *testing.T) {
 	}
 }
 
-// A batch without keys is marked, so that the index of keys does not look for any.
+// A batch without keys is marked, so that the key index skips it.
 func TestBatchesWithoutKeysAreKnown(t *testing.T) {
 	d := openNode(t, Options{})
 	settings := (&image.Topic{}).Settings(d.front.options().Topics)

@@ -13,56 +13,57 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// A batch of a transaction that is the first one in its partition is only stored if the coordinator says that the transaction has the
-// partition (KIP-890): one that comes late would begin a transaction that nobody ends. The coordinator is asked about all partitions of a
-// request at once, and nothing else of the connection is read meanwhile, so that the producer's batches stay in order. If the transaction
-// ends between the answer and the append, the shard refuses the batch.
+// The first batch of a transaction in a partition is stored only after the coordinator confirms that the partition
+// belongs to the transaction (KIP-890); otherwise a late batch would start a hanging transaction. All partitions of a
+// request are verified in one call, and the connection is not read meanwhile, which keeps the producer's batches in
+// order. If the transaction ends between the verification and the append, the shard rejects the batch.
 
-// verifier asks a transaction's coordinator about queues, and answers for each. With add, the queues become part of the transaction. Store is the
-// shard that has them all, nil if there are several. If the answer has a term, it holds only for what that shard stores under this term.
+// verifier checks with a transaction's coordinator that queues belong to the transaction, and returns one error per
+// queue. With add, it adds the queues to the transaction. store is the shard of all the queues, or nil if they span
+// several. A non-zero term means that the result is valid only for appends to that shard in that term.
 type verifier func(ctx context.Context, transactionalID string, producer txn.Producer, queues []message.Queue, add bool, store *rocketcore.Store) (term uint64, errs []error)
 
-// Versions of Produce from which clients know TRANSACTION_ABORTABLE, and leave it to the broker to add partitions to transactions, each of which
-// has an epoch of its own then.
+// The first Produce version that supports TRANSACTION_ABORTABLE, and the first in which the broker adds partitions to a
+// transaction implicitly and each transaction has its own epoch.
 const (
 	abortableSince    = 11
 	addPartitionSince = 12
 )
 
-// heldAppend is an append of a transaction that waits for the coordinator.
+// heldAppend is a transactional append that waits for verification.
 type heldAppend struct {
 	rocketcore.Append
-	at int // number among the request's partitions
+	at int // index among the request's partitions
 }
 
-// refuseTransaction says why nothing of a transactional id is taken.
+// checkTransactionsEnabled returns an error if the cluster cannot accept transactional records.
 func (f *Front) refuseTransaction(img *image.Image, id string) error {
 	switch {
 	case f.verify == nil:
-		return faultf(invalidTxnState, "transactions are not served: transactional id %.100q", id)
+		return faultf(invalidTxnState, "transactions are not supported: transactional id %.100q", id)
 	case !controller.Transactions(img):
-		return faultf(transactionalIDRefused, "transactions need all nodes to be upgraded: transactional id %.100q", id)
+		return faultf(transactionalIDRefused, "transactions require all nodes to be upgraded: transactional id %.100q", id)
 	}
 	return nil
 }
 
-// appendHeld asks the coordinator where it is needed, and proposes the appends in their order.
+// appendHeld verifies the held appends with the coordinator where necessary, and proposes them in order.
 func (f *Front) appendHeld(r *kafka.Request, req *kmsg.ProduceRequest, appends []appending, held []heldAppend) {
 	ctx, cancel := context.WithTimeout(r.Conn.Context(), f.timeout(req.TimeoutMillis))
 	defer cancel()
 	producer, epoch := held[0].Batch.ProducerID(), held[0].Batch.ProducerEpoch()
-	var asked []int // in held
+	var asked []int // indexes into held
 	var queues []message.Queue
-	var store *rocketcore.Store // of all that are asked about; nil: there are several
+	var store *rocketcore.Store // the shard of all queues to verify; nil if there are several
 	for i := range held {
 		h := &held[i]
 		a := &appends[h.at]
 		if req.TransactionID == nil {
-			a.err = faultf(transactionalIDRefused, "a batch of a transaction, and no transactional id")
+			a.err = faultf(transactionalIDRefused, "transactional batch in a request without a transactional id")
 			continue
 		}
 		if h.Batch.ProducerID() != producer {
-			a.err = faultf(invalidProducerIDMapping, "batches of several producers in one transaction: %d and %d", producer, h.Batch.ProducerID())
+			a.err = faultf(invalidProducerIDMapping, "transactional batches have different producer ids: %d and %d", producer, h.Batch.ProducerID())
 			continue
 		}
 		open, applied, err := a.place.store.InTransaction(ctx, h.Queue, producer, h.Batch.ProducerEpoch())
@@ -90,8 +91,8 @@ func (f *Front) appendHeld(r *kafka.Request, req *kmsg.ProduceRequest, appends [
 	}
 }
 
-// unverified gives producers a coordinator's error in codes that their versions know: what passes must have them send the batch again
-// (ReplicaManager.handleProduceAppend, AddPartitionsToTxnManager).
+// verificationError maps a coordinator error to a code that the Produce version supports. Transient errors must make
+// the producer retry the batch (ReplicaManager.handleProduceAppend, AddPartitionsToTxnManager).
 func unverified(err error, version int16) error {
 	switch code := codeOf(err); code {
 	case none:
@@ -107,7 +108,7 @@ func unverified(err error, version int16) error {
 			return faultf(notEnoughReplicas, "%v", err)
 		}
 	case coordinatorLoading, coordinatorNotAvailable, notCoordinator, notLeaderOrFollower, requestTimedOut, storageError, notEnoughReplicasAfter:
-		return faultf(notEnoughReplicas, "whether the transaction has the partition can't be found out at the moment: %v", err)
+		return faultf(notEnoughReplicas, "cannot verify that the partition was added to the transaction: %v", err)
 	}
 	return err
 }

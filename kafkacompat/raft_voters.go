@@ -12,8 +12,9 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// AddRaftVoter, v0-v1 (KIP-853): makes a node that follows the metadata quorum a voter. It is one from when it has caught up, which
-// the answer does not wait for. Its addresses are those that it is registered with; the directory, if it is not zero, must be its own.
+// AddRaftVoter, v0-v1 (KIP-853): promotes an observer of the metadata quorum to voter. The promotion takes effect once
+// the node has caught up; the response does not wait for that. The node's registered addresses are used. A non-zero
+// directory id must match the node's.
 func (f *Front) addRaftVoter(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AddRaftVoterRequest)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -26,10 +27,10 @@ func (f *Front) addRaftVoter(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// removeTimeout is how long RemoveRaftVoter and UnregisterBroker, which bring no time-out, wait for the quorum.
+// removeTimeout is how long RemoveRaftVoter and UnregisterBroker, which carry no timeout, wait for the quorum.
 const removeTimeout = 15 * time.Second
 
-// RemoveRaftVoter, v0 (KIP-853): makes a voter one that follows.
+// RemoveRaftVoter, v0 (KIP-853): demotes a voter to observer.
 func (f *Front) removeRaftVoter(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.RemoveRaftVoterRequest)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -53,9 +54,9 @@ func (f *Front) changeVoter(ctx context.Context, cluster *string, id int32, dire
 		case follows && directory != image.UUID{} && directory != member.Directory:
 			return faultf(invalidVoterKey, "node %d has data directory %s, not %s", id, image.FormatUUID(member.Directory), image.FormatUUID(directory))
 		case voter && member.Voter:
-			return faultf(duplicateVoter, "node %d is a voter already", id)
+			return faultf(duplicateVoter, "node %d is already a voter", id)
 		case !voter && !member.Voter:
-			return faultf(voterNotFound, "node %d is no voter", id)
+			return faultf(voterNotFound, "node %d is not a voter", id)
 		}
 	}
 	_, err := f.node.Propose(ctx, &controller.SetVoter{Node: node, Voter: voter})
@@ -65,7 +66,7 @@ func (f *Front) changeVoter(ctx context.Context, cluster *string, id int32, dire
 	return err
 }
 
-// UnregisterBroker, v0: forgets a node that has stopped for good. Its replicas go to other nodes, if there are enough.
+// UnregisterBroker, v0: removes a permanently stopped node. Its replicas move to other nodes, if there are enough.
 func (f *Front) unregisterBroker(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.UnregisterBrokerRequest)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {

@@ -7,8 +7,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Reads tells which topics the members of a group read now, by the names that these have for them. True are topics whose readers all begin at the
-// end of a partition in which nothing is committed; Kafka's consumers don't say where they begin.
+// Reads returns the topics that a group's members subscribe to, by the names that the members use. The value is true if
+// all of the topic's consumers start at the end of a partition without a committed offset. Kafka consumers do not
+// report their reset policy, so they count as false.
 func (f *Front) Reads(name string) map[string]bool {
 	topics := map[string]bool{}
 	host, err := f.coordinator(name)
@@ -33,7 +34,7 @@ func (f *Front) Reads(name string) map[string]bool {
 			if m.Regex == "" {
 				continue
 			}
-			matching, _ := f.topics().Matching(m.Regex) // it was checked when it came
+			matching, _ := f.topics().Matching(m.Regex) // validated on subscription
 			for _, t := range matching {
 				topics[t.Name] = false
 			}
@@ -47,7 +48,7 @@ func (f *Front) Reads(name string) map[string]bool {
 	return topics
 }
 
-// subscription is what a member of RocketMQ reads, in the form in which Kafka's consumers say it.
+// subscription encodes a RocketMQ member's subscription in Kafka's consumer protocol format.
 func subscription(n *group.Consumer) []byte {
 	if len(n.Topics) == 0 {
 		return []byte{}
@@ -60,7 +61,7 @@ func subscription(n *group.Consumer) []byte {
 	return m.AppendTo(nil)
 }
 
-// locked are the partitions that a consumer has for itself because it consumes in order, as Kafka's consumers are assigned theirs.
+// lockedAssignment encodes the partitions that an orderly RocketMQ consumer has locked as a Kafka assignment.
 func locked(n *group.Consumer, topics *topicSnapshot) []byte {
 	if len(n.Locked) == 0 {
 		return []byte{}

@@ -8,17 +8,17 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// refusal makes answers to what a client may not do. An answer has the same shape as its request: it names the same topics and partitions, by
-// the same names of fields, with a code for each. So one way does for all APIs.
+// rejection builds error responses by reflection. A response mirrors its request: it lists the same topics and
+// partitions under the same field names, with an error code for each. One implementation therefore serves all APIs.
 type refusal struct {
 	code Code
-	top  bool // the answer has the code alone, and names nothing of the request
+	top  bool // set only the top-level error, and copy nothing from the request
 }
 
-// notAllowed is what answers say that can carry a sentence.
-const notAllowed = "the client has no permission for this (duolog acl explain says why)"
+// notAllowed is the error message of an authorization failure.
+const notAllowed = "authorization denied (run duolog acl explain for details)"
 
-// answer refuses a whole request.
+// response rejects a whole request.
 func (x refusal) answer(request kmsg.Request) kafka.Response {
 	answer := request.ResponseKind()
 	x.fill(reflect.ValueOf(answer).Elem(), reflect.ValueOf(request).Elem())
@@ -26,7 +26,8 @@ func (x refusal) answer(request kmsg.Request) kafka.Response {
 	return answer
 }
 
-// entries refuses some entries of a request's list. If that has others, the answer to these is amended.
+// entries rejects some entries of a request's list. If other entries remain, the errors are added to the handler's
+// response.
 func (x refusal) entries(request kmsg.Request, list string, refused reflect.Value) ruling {
 	if refused.Len() == 0 {
 		return ruling{}
@@ -39,7 +40,7 @@ func (x refusal) entries(request kmsg.Request, list string, refused reflect.Valu
 	return ruling{answer: answer}
 }
 
-// add appends refused entries to a list of an answer, or of a part of one.
+// add appends rejected entries to a list field of a response, or of a part of one.
 func (x refusal) add(answer any, list string, refused reflect.Value) {
 	out := reflect.ValueOf(answer).Elem().FieldByName(answeredAs(list))
 	for i := range refused.Len() {
@@ -49,7 +50,7 @@ func (x refusal) add(answer any, list string, refused reflect.Value) {
 	}
 }
 
-// answeredAs is what an answer calls a list of its request.
+// responseField returns the name of the response field that corresponds to a request's list field.
 func answeredAs(list string) string {
 	switch list {
 	case "GroupIDs":
@@ -64,13 +65,14 @@ func answeredAs(list string) string {
 	return list
 }
 
-// unknownNumbers are fields that are -1 where there is nothing to tell, also if the request has a field of that name.
+// unknownNumbers are the fields that are set to -1 in an error response, even if the request has a field of the same
+// name.
 var unknownNumbers = map[string]bool{
 	"BaseOffset": true, "LowWatermark": true, "Offset": true, "EndOffset": true, "Timestamp": true, "LeaderEpoch": true, "LogAppendTime": true,
 	"LogStartOffset": true, "StartOffset": true, "Generation": true, "ProducerEpoch": true, "NodeID": true, "Port": true,
 }
 
-// fill fills a part of an answer by the part of the request that it answers.
+// fill populates a part of a response from the corresponding part of the request.
 func (x refusal) fill(out, asked reflect.Value) {
 	if d, ok := out.Addr().Interface().(interface{ Default() }); ok {
 		d.Default()
@@ -84,21 +86,21 @@ func (x refusal) fill(out, asked reflect.Value) {
 			field.SetInt(int64(x.code))
 		case name == "ErrorMessage":
 			field.Set(reflect.ValueOf(new(notAllowed)))
-		case name == "Metadata": // of an offset
+		case name == "Metadata": // offset metadata
 			field.Set(reflect.ValueOf(new(string)))
 		case unknownNumbers[name]:
 			field.SetInt(-1)
 		case x.top:
 		case isNamed:
 			x.copy(field, asked, name)
-		case field.Type() == asked.Type(): // a number of a partition, or a name
+		case field.Type() == asked.Type(): // a partition number or a name
 			field.Set(asked)
 			isNamed, asked = true, reflect.ValueOf(struct{}{})
 		}
 	}
 }
 
-// copy fills a field from the one of the request that it stands for, if there is one.
+// copy populates a response field from the corresponding request field, if there is one.
 func (x refusal) copy(field, request reflect.Value, name string) {
 	var asked reflect.Value
 	for i := range request.NumField() {

@@ -14,18 +14,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// The shards of a backup are copied at different moments. So a queue or a group may have an open transaction of which the transactional id's
-// shard knows nothing yet, or nothing more: no coordinator would ever end it, and readers of what is committed would wait for ever.
+// A backup copies shards at different times. A restored queue or group may therefore have an open transaction that the
+// transactional id's shard has not yet recorded or has already completed. No coordinator would end it, and
+// read_committed consumers would block forever.
 
-// restoredTransaction is one that is open in a queue or a group.
+// restoredTransaction is a transaction that is open in a restored queue or group.
 type restoredTransaction struct {
 	member           txn.Member
 	producer         txn.Producer
 	coordinatorEpoch int32
 }
 
-// SettleTransactions ends all transactions that a restored cluster has, and returns in how many queues and groups. Where a coordinator knows that one
-// was committed it is, and else it is aborted, as are those that were under way. This node leads every shard, and clients can't come yet.
+// SettleTransactions ends all open transactions of a restored cluster, and returns the number of affected queues and
+// groups. A transaction is committed if its coordinator recorded the commit; all others, including ongoing ones, are
+// aborted. This node must lead every shard and must not accept clients yet.
 func (f *Front) SettleTransactions(ctx context.Context) (ended int, err error) {
 	committed := map[txn.Producer]bool{}
 	ongoing := map[string]txn.Standing{}
@@ -71,7 +73,7 @@ func (f *Front) SettleTransactions(ctx context.Context) (ended int, err error) {
 	return len(open), nil
 }
 
-// openIn adds the transactions that are open in a shard's queues and groups.
+// openIn appends the transactions that are open in a shard's queues and groups.
 func (f *Front) openIn(open []restoredTransaction, shard image.ShardID, store *rocketcore.Store) ([]restoredTransaction, error) {
 	var queues []message.Queue
 	for t := range f.node.Image().Topics() {
@@ -94,7 +96,7 @@ func (f *Front) openIn(open []restoredTransaction, shard image.ShardID, store *r
 	return open, err
 }
 
-// abortRestored aborts what a transactional id has under way and fences its producer, as a new producer would.
+// abortRestored aborts a transactional id's ongoing transaction and fences its producer, as InitProducerId would.
 func (f *Front) abortRestored(ctx context.Context, id string, timeout time.Duration) error {
 	return persist(ctx, func() error {
 		host, err := f.transactions(id)
@@ -105,10 +107,10 @@ func (f *Front) abortRestored(ctx context.Context, id string, timeout time.Durat
 	})
 }
 
-// settleInterval is the time between two attempts while coordinators load.
+// loadRetryInterval is the retry interval while coordinators load.
 const settleInterval = 20 * time.Millisecond
 
-// persist repeats a call until its error is final.
+// retryTransient retries call until it succeeds or fails with a non-retriable error.
 func persist(ctx context.Context, call func() error) error {
 	err := call()
 	for range ticks.Every(ctx, settleInterval) {

@@ -23,9 +23,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// The tests of lessons (lessons_test.go) that no other test holds.
+// Tests for the lessons (lessons_test.go) that no other test covers.
 
-// served is a request of each served key and version, as its defaults have it.
+// served calls each with a default request of every supported key and version.
 func served(f *Front, each func(row kafka.API, version int16, request kmsg.Request)) {
 	for _, row := range f.Table().Rows() {
 		for version := row.Min; version <= row.Max; version++ {
@@ -55,7 +55,7 @@ func TestNullClientID(t *testing.T) {
 	})
 }
 
-// TestApiVersionsNeedsNothing: no shard, no topic, not even a registered node (I-3).
+// TestApiVersionsNeedsNoMetadata: it works without shards, topics or a registered node (I-3).
 func TestApiVersionsNeedsNothing(t *testing.T) {
 	d := openDoor(t, Options{})
 	d.node.image.Store(&image.Image{})
@@ -69,7 +69,7 @@ func TestApiVersionsNeedsNothing(t *testing.T) {
 	}
 }
 
-// ranges are the versions that a front advertises, by key.
+// ranges returns the version ranges that a front advertises, by key.
 func ranges(t *testing.T, o Options) map[kmsg.Key][2]int16 {
 	t.Helper()
 	f, err := New(newTestNode(t, 9092), o)
@@ -84,8 +84,8 @@ func ranges(t *testing.T, o Options) map[kmsg.Key][2]int16 {
 	return all
 }
 
-// TestVersionsThatClientsLookFor: the exact versions by which librdkafka up to 2.11 (rdkafka_feature.c) and kafka-python 2.0
-// tell what a broker can (I-5).
+// TestVersionsProbedByClients covers the exact versions from which librdkafka up to 2.11 (rdkafka_feature.c) and
+// kafka-python 2.0 infer a broker's features (I-5).
 func TestVersionsThatClientsLookFor(t *testing.T) {
 	all := ranges(t, Options{})
 	for key, versions := range map[kmsg.Key][]int16{
@@ -109,7 +109,7 @@ func TestRangesDoNotDependOnOptions(t *testing.T) {
 	}
 }
 
-// TestAutoCreatedTopicsTakeRecords: Metadata, and then at once a record, as kafka-go does (I-7).
+// TestAutoCreatedTopicsAcceptRecords sends Produce immediately after Metadata, as kafka-go does (I-7).
 func TestAutoCreatedTopicsTakeRecords(t *testing.T) {
 	d := openNode(t, Options{Partitions: 3})
 	c := d.dial(t)
@@ -127,7 +127,7 @@ func TestAutoCreatedTopicsTakeRecords(t *testing.T) {
 	}
 }
 
-// TestCreatedTopicsAreReady is the same for CreateTopics, whose answer may be followed by anything (I-53).
+// TestCreatedTopicsAreReady: any request may immediately follow the CreateTopics response (I-53).
 func TestCreatedTopicsAreReady(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
@@ -145,10 +145,10 @@ func TestCreatedTopicsAreReady(t *testing.T) {
 	}
 }
 
-// betweenNodes are the keys of requests that brokers, controllers and share coordinators send each other.
+// betweenNodes are the API keys that brokers, controllers and share coordinators use among themselves.
 var betweenNodes = []int16{4, 5, 6, 7, 52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82, 83, 84, 85, 86, 87}
 
-// TestKeysOfBrokersAreNotListed: librdkafka takes a list without Produce for a controller's (I-10).
+// TestInterBrokerAPIsAreNotListed: librdkafka treats an API list without Produce as a controller's (I-10).
 func TestKeysOfBrokersAreNotListed(t *testing.T) {
 	all := ranges(t, Options{})
 	for _, key := range betweenNodes {
@@ -163,7 +163,7 @@ func TestKeysOfBrokersAreNotListed(t *testing.T) {
 	}
 }
 
-// TestFetchAnswersEveryPartition: in order, whatever became of each (I-11).
+// TestFetchReturnsEveryPartition: in request order, regardless of each partition's result (I-11).
 func TestFetchAnswersEveryPartition(t *testing.T) {
 	d := openNode(t, Options{})
 	orders, audit := d.node.create("orders", 4), d.node.create("audit", 1)
@@ -173,7 +173,7 @@ func TestFetchAnswersEveryPartition(t *testing.T) {
 	mustProduce(t, c, orders, 3, aBatchNow(message.BuildOptions{}, strings.Repeat("x", 3000)))
 	for version := int16(0); version <= 18; version++ {
 		req := fetchRequest(nowhere, 0, 0, 0)
-		req.MaxBytes = 2000 // the first batch is more
+		req.MaxBytes = 2000 // smaller than the first batch
 		for _, topic := range []*image.Topic{orders, audit} {
 			asked := fetchRequest(topic, 0, 0, 0).Topics[0]
 			for _, p := range []int32{9, 3, 2, 1} {
@@ -194,14 +194,14 @@ func TestFetchAnswersEveryPartition(t *testing.T) {
 		if version >= 13 {
 			absent = unknownTopicID
 		}
-		want := fmt.Sprintf("[0:%d:false 0:0:false 9:3:false 3:0:true 2:0:%v 1:0:false 0:0:false]", absent, version < 3) // before 3 without MaxBytes
+		want := fmt.Sprintf("[0:%d:false 0:0:false 9:3:false 3:0:true 2:0:%v 1:0:false 0:0:false]", absent, version < 3) // versions below 3 have no MaxBytes
 		if fmt.Sprint(got) != want {
 			t.Errorf("v%d: %v, want %v", version, got, want)
 		}
 	}
 }
 
-// TestNothingIsThrottled: without quotas nobody is told to wait (I-13).
+// TestNoThrottlingWithoutQuotas: the throttle time is always zero (I-13).
 func TestNothingIsThrottled(t *testing.T) {
 	d := openNode(t, Options{RequestTimeout: time.Second, Groups: hastyGroups()})
 	c := d.dial(t)
@@ -216,7 +216,8 @@ func TestNothingIsThrottled(t *testing.T) {
 	})
 }
 
-// TestCompactedTopicsAreMade: Connect creates such topics, and stops if they are described otherwise (I-50).
+// TestCompactedTopicsAreCreated: Connect creates compacted topics, and stops if they are described with another policy
+// (I-50).
 func TestCompactedTopicsAreMade(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
@@ -241,7 +242,7 @@ func TestCompactedTopicsAreMade(t *testing.T) {
 	}
 }
 
-// TestReadsOfWhatIsNotOpen: the topic is there, its shard is not open yet (I-22, I-58).
+// TestReadsBeforeShardIsOpen: the topic exists, but its shard is not open yet (I-22, I-58).
 func TestReadsOfWhatIsNotOpen(t *testing.T) {
 	d := openDoor(t, Options{}) // no shard is open
 	orders := d.node.create("orders", 1)
@@ -264,7 +265,7 @@ func TestReadsOfWhatIsNotOpen(t *testing.T) {
 	}
 }
 
-// TestControlBatchesAreRefused: only the end of a transaction writes one (I-24).
+// TestControlBatchesAreRejected: only the end of a transaction writes a control batch (I-24).
 func TestControlBatchesAreRefused(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -279,21 +280,21 @@ func TestControlBatchesAreRefused(t *testing.T) {
 	}
 }
 
-// TestEmptyBatchesAreRefused: readers stumble over them (I-56).
+// TestEmptyBatchesAreRejected: consumers fail on empty batches (I-56).
 func TestEmptyBatchesAreRefused(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
 	empty := aBatchNow(message.BuildOptions{}, "x")[:message.BatchHeaderBytes]
 	binary.BigEndian.PutUint32(empty[8:], message.BatchHeaderBytes-12)
-	binary.BigEndian.PutUint32(empty[57:], 0) // records
+	binary.BigEndian.PutUint32(empty[57:], 0) // record count
 	seal(empty)
 	if got := produceOne(t, c, 9, orders, 0, -1, empty); got.ErrorCode != invalidRecord {
 		t.Errorf("%+v", got)
 	}
 }
 
-// TestOffsetMetadataComesBack, whatever text it is (I-31).
+// TestOffsetMetadataRoundTrips: any metadata text is returned unchanged (I-31).
 func TestOffsetMetadataComesBack(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -315,12 +316,12 @@ func TestOffsetMetadataComesBack(t *testing.T) {
 	}
 }
 
-// joinTwo forms a group of two members and returns their connections and answers, the leader's first.
+// joinTwo forms a group of two members and returns their connections and responses, the leader's first.
 func joinTwo(t *testing.T, n *groupNode, name string) (a, b net.Conn, first, second *kmsg.JoinGroupResponse) {
 	t.Helper()
 	a, b = n.dial(), n.dial()
 	alone := mustJoin(t, a, 3, joinRequest(name, ""))
-	send(t, b, joinRequest(name, ""), 3) // in this version nobody is asked to come again
+	send(t, b, joinRequest(name, ""), 3) // this version has no MEMBER_ID_REQUIRED
 	bubble.Eventually(t, func() bool { return n.stateOf(name) == group.PreparingRebalance })
 	first = ask(t, a, joinRequest(name, alone.MemberID), 3, kmsg.NewPtrJoinGroupResponse())
 	second = receive(t, b, 3, kmsg.NewPtrJoinGroupResponse())
@@ -333,7 +334,7 @@ func joinTwo(t *testing.T, n *groupNode, name string) (a, b net.Conn, first, sec
 	return a, b, first, second
 }
 
-// TestAssignmentsAreUntouched: the leader's bytes are nobody's business (I-33).
+// TestAssignmentsAreUntouched: the leader's assignment bytes are opaque to the broker (I-33).
 func TestAssignmentsAreUntouched(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -343,7 +344,7 @@ func TestAssignmentsAreUntouched(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b, first, second := joinTwo(t, n, name)
 			sync := syncRequest(first, name)
-			sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: second.MemberID, MemberAssignment: given}} // none for itself
+			sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: second.MemberID, MemberAssignment: given}} // the leader assigns nothing to itself
 			if got := ask(t, a, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || got.MemberAssignment == nil || len(got.MemberAssignment) != 0 {
 				t.Errorf("the leader, left out, gets %+v", got)
 			}
@@ -356,7 +357,8 @@ func TestAssignmentsAreUntouched(t *testing.T) {
 	}
 }
 
-// TestSubscriptionsAreNotJudged: segmentio/kafka-go once sent a version 1 without its last field (I-36).
+// TestSubscriptionsAreNotValidated: segmentio/kafka-go once sent a version 1 subscription without its last field
+// (I-36).
 func TestSubscriptionsAreNotJudged(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -382,7 +384,8 @@ func TestSubscriptionsAreNotJudged(t *testing.T) {
 	}
 }
 
-// TestLeaderEpochsRise over a restart, and every request that carries an epoch is judged by it (I-39, I-40, I-43).
+// TestLeaderEpochsRise: the leader epoch increases across a restart, and every request that carries an epoch is
+// validated against it (I-39, I-40, I-43).
 func TestLeaderEpochsRise(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	orders := n.node.create("orders", 1)
@@ -433,7 +436,7 @@ func TestLeaderEpochsRise(t *testing.T) {
 	}
 }
 
-// TestRecreatedTopic: the same name, another topic (I-41).
+// TestRecreatedTopic: a recreated topic has the same name but a new identity (I-41).
 func TestRecreatedTopic(t *testing.T) {
 	d := openNode(t, Options{})
 	before := d.node.create("orders", 1)
@@ -459,7 +462,7 @@ func TestRecreatedTopic(t *testing.T) {
 		t.Errorf("the new topic begins at %d", base)
 	}
 
-	// Clients that go by the name notice that the epoch has risen, and ask where theirs has ended. They go on there.
+	// Clients that use the name see the higher epoch, query the end offset of their old epoch, and continue there.
 	epoch := metadata(t, d, 12, false, "orders").Topics[0].Partitions[0].LeaderEpoch
 	if epoch <= known {
 		t.Errorf("the new topic has epoch %d, the old one had %d", epoch, known)
@@ -494,7 +497,8 @@ func TestMetadataWithoutNodesCloses(t *testing.T) {
 	})
 }
 
-// TestConsumerOffsetsIsShown: from the first search for a coordinator on there is an internal topic (I-52), and when it is asked for by name.
+// TestOffsetsTopicIsCreatedOnDemand: the internal topic exists after the first FindCoordinator (I-52), or once it is
+// requested by name.
 func TestConsumerOffsetsIsShown(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
@@ -530,7 +534,7 @@ func TestConsumerOffsetsIsShown(t *testing.T) {
 	}
 }
 
-// TestAHastyClientMakesTheOffsetsTopic: one that leaves before its coordinator is found.
+// TestOffsetsTopicIsCreatedDespiteDisconnect: the client disconnects before FindCoordinator completes.
 func TestAHastyClientMakesTheOffsetsTopic(t *testing.T) {
 	d := openNode(t, Options{})
 	gone, leave := context.WithCancel(t.Context())
@@ -541,7 +545,8 @@ func TestAHastyClientMakesTheOffsetsTopic(t *testing.T) {
 	}
 }
 
-// refused sends bytes as a client that has introduced itself, and returns the line of the log that says why it was cut.
+// disconnectReason identifies a client with ApiVersions, sends frame, and returns the log line that explains why the
+// connection was closed.
 func refused(t *testing.T, d *door, frame []byte) string {
 	t.Helper()
 	c := d.dial(t)
@@ -551,7 +556,7 @@ func refused(t *testing.T, d *door, frame []byte) string {
 	if _, err := c.Write(frame); err != nil {
 		t.Fatal(err)
 	}
-	if rest, _ := io.ReadAll(c); len(rest) > 0 { // a reset is as good as a close
+	if rest, _ := io.ReadAll(c); len(rest) > 0 { // a reset counts as a close
 		t.Errorf("answered % x", rest)
 	}
 	var line string
@@ -571,8 +576,8 @@ func refused(t *testing.T, d *door, frame []byte) string {
 	return line
 }
 
-// TestUnservedRequestsClose: a request that is not in the table closes the connection, as Kafka does, and the log says whose it
-// was and what it was (U4). Among them: streams groups.
+// TestUnservedRequestsClose: an unsupported request, such as one for streams groups, closes the connection, as in
+// Kafka. The log names the client and the request (U4).
 func TestUnservedRequestsClose(t *testing.T) {
 	d := openDoor(t, Options{})
 	all := ranges(t, Options{})
@@ -590,7 +595,7 @@ func TestUnservedRequestsClose(t *testing.T) {
 		}
 		switch {
 		case key == int16(kmsg.ApiVersions):
-			continue // is always answered
+			continue // always gets a response
 		case !ok:
 			unserved = append(unserved, kmsg.NameForKey(key))
 		case r[1] < request.MaxVersion():
@@ -614,7 +619,7 @@ func TestUnservedRequestsClose(t *testing.T) {
 	}
 }
 
-// TestGarbageIsNamedInTheLog: the client's software, its id and address, and what was wrong (U4).
+// TestGarbageIsNamedInTheLog: the log has the client's software, id and address, and the error (U4).
 func TestGarbageIsNamedInTheLog(t *testing.T) {
 	d := openDoor(t, Options{})
 	framed := func(bytes string) []byte {
@@ -638,7 +643,7 @@ func TestGarbageIsNamedInTheLog(t *testing.T) {
 			}
 		})
 	}
-	t.Run("tls", func(t *testing.T) { // before it could introduce itself
+	t.Run("tls", func(t *testing.T) { // fails before the client can identify itself
 		c := d.dial(t)
 		if _, err := io.WriteString(c, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03 and so on"); err != nil {
 			t.Fatal(err)

@@ -6,23 +6,24 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// SaslHandshake, v0-v1, and SaslAuthenticate, v0-v2: ILLEGAL_SASL_STATE, as from Apache Kafka on a listener without logins. A client that
-// is set up to log in says then that no mechanism is enabled, where a closed connection would look like a broken network.
+// SaslHandshake, v0-v1, and SaslAuthenticate, v0-v2: respond with ILLEGAL_SASL_STATE, as Apache Kafka does on a
+// listener without SASL. A client configured for SASL then reports that no mechanism is enabled, whereas a closed
+// connection would look like a network failure.
 //
-// At listeners with logins these requests come here only from clients that have logged in and may not do so again yet; the others belong to
-// protocol/kafka (login.go).
+// On SASL listeners, these handlers see only authenticated clients that may not reauthenticate yet. protocol/kafka
+// handles all others.
 
 func (f *Front) saslHandshake(r *kafka.Request) kafka.Reply {
-	f.complaints.about(r.Conn, "a client wants to log in, and this is not the listener or the time for it", "listener", r.Conn.Listener(), "mechanism", r.Body.(*kmsg.SASLHandshakeRequest).Mechanism)
+	f.complaints.about(r.Conn, "unexpected SASL handshake: listener has no SASL, or client is already authenticated", "listener", r.Conn.Listener(), "mechanism", r.Body.(*kmsg.SASLHandshakeRequest).Mechanism)
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode = illegalSASLState
 	return kafka.Now(resp)
 }
 
 func (f *Front) saslAuthenticate(r *kafka.Request) kafka.Reply {
-	resp, err := kmsg.NewPtrSASLAuthenticateResponse(), faultf(illegalSASLState, "there are no logins here: set the client to the security protocol PLAINTEXT")
+	resp, err := kmsg.NewPtrSASLAuthenticateResponse(), faultf(illegalSASLState, "SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT")
 	if r.Conn.LogsIn() {
-		err = faultf(illegalSASLState, "the client has logged in already")
+		err = faultf(illegalSASLState, "client is already authenticated")
 	}
 	resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
 	return kafka.Now(resp)

@@ -11,10 +11,11 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// DescribeUserScramCredentials, v0: who has a credential for which mechanism, and never the credential. AlterUserScramCredentials, v0: clients
-// send a salted password, of which the metadata keeps what is needed to check a login.
+// DescribeUserScramCredentials, v0: lists each user's mechanisms, never the credentials. AlterUserScramCredentials, v0:
+// the client sends a salted password, and the metadata stores only the keys needed to verify it.
 //
-// A request changes a user once, whatever the mechanism (ScramControlManager.alterCredentials): tools send one request for each.
+// A request may change each user only once, regardless of the mechanism (ScramControlManager.alterCredentials); tools
+// send one request per mechanism.
 
 func (f *Front) describeUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 	asked := r.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest).Users
@@ -37,9 +38,9 @@ func (f *Front) describeUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 		times[u.Name] = 0
 		user, known := img.User(u.Name)
 		switch {
-		case named == 0: // answered already
+		case named == 0: // duplicate, already reported
 		case named > 1:
-			resp.Results = append(resp.Results, refuseUser(u.Name, faultf(duplicateResource, "user %.100q is named %d times", u.Name, named)))
+			resp.Results = append(resp.Results, refuseUser(u.Name, faultf(duplicateResource, "user %.100q appears %d times in the request", u.Name, named)))
 		case !known:
 			resp.Results = append(resp.Results, refuseUser(u.Name, faultf(resourceNotFound, "user %.100q has no credentials", u.Name)))
 		default:
@@ -81,7 +82,7 @@ func (f *Front) alterUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// alterUsers changes credentials and says what became of each user, in the order in which the request names them.
+// alterUsers changes credentials and returns the users in request order, with the result for each.
 func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) (users []string, outcomes map[string]error) {
 	times, changes := map[string]int{}, make([]controller.CredentialChange, 0, len(req.Deletions)+len(req.Upsertions))
 	add := func(c controller.CredentialChange) {
@@ -116,7 +117,7 @@ func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredenti
 		return users, outcomes
 	}
 	var result *controller.AlterConfigsResult
-	err := error(faultf(invalidRequest, "%d changes of users in one request, at most %d are taken", len(cmd.Changes), controller.MaxUsersPerCommand))
+	err := error(faultf(invalidRequest, "request has %d credential changes, the limit is %d", len(cmd.Changes), controller.MaxUsersPerCommand))
 	if len(cmd.Changes) <= controller.MaxUsersPerCommand {
 		result, err = controller.Propose(ctx, f.node, cmd)
 	}
@@ -128,5 +129,5 @@ func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredenti
 	return users, outcomes
 }
 
-// mechanismOf reads a mechanism's number; one that can't be is 0, which is unknown as well.
+// mechanismOf converts a mechanism number. Negative numbers become 0, which means unknown.
 func mechanismOf(number int8) scram.Mechanism { return scram.Mechanism(max(number, 0)) }

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 )
 
-// What franz-go's administrator sets of a user lets the user log in, and is told to nobody.
+// Credentials set by franz-go's admin client authenticate the user and are never returned.
 func TestUsersOfAnAdministrator(t *testing.T) {
 	d := openNode(t, Options{})
 	admin := kadm.NewClient(franz(t, d))
@@ -49,7 +49,7 @@ func TestUsersOfAnAdministrator(t *testing.T) {
 	}
 }
 
-// What Apache Kafka refuses is refused with its codes (ScramControlManager, ScramImage), and leaves the user as it was.
+// Invalid changes get Apache Kafka's error codes (ScramControlManager, ScramImage) and leave the user unchanged.
 func TestRefusedCredentials(t *testing.T) {
 	d := openNode(t, Options{})
 	d.node.decide(&controller.AlterUsers{Changes: []controller.CredentialChange{{User: "alice", Credential: scram.New(scram.SHA256, []byte("s"), []byte("p"), 4096)}}})
@@ -91,7 +91,7 @@ func TestRefusedCredentials(t *testing.T) {
 	}
 }
 
-// Nodes that don't know users keep the cluster from having some.
+// Users cannot be created until all nodes support them.
 func TestUsersWaitForAllNodes(t *testing.T) {
 	if err := controller.Allowed(newOldTestNode(t, 1, 4).Image(), uint8(controller.KindAlterUsers), 1); codeOf(err) != unsupportedVersion {
 		t.Errorf("%v", err)

@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// shardKeeper is a shard as a group coordinator sees it.
+// groupStorage adapts a shard to the storage interface of the group coordinator.
 type shardKeeper struct {
 	node  Node
 	shard image.ShardID
@@ -25,11 +25,11 @@ type shardKeeper struct {
 
 var _ group.Keeper = shardKeeper{}
 
-// groupRecords is what the keys of groups' records begin with, in the shard.
+// groupRecords is the key prefix of group records in a shard's state.
 const groupRecords = grouplog.RecordPrefix
 
-// pendingRecords is what the keys of records begin with in which offsets wait for the end of a transaction; the producer's id and the
-// group follow.
+// pendingRecords is the key prefix of records that hold pending transactional offsets. The producer id and the group
+// name follow.
 const pendingRecords = "kafka.pending/"
 
 func pendingKey(group string, producerID int64) string {
@@ -41,7 +41,7 @@ func (k shardKeeper) Barrier(ctx context.Context) error     { return k.store.Bar
 func (k shardKeeper) Flush(ctx context.Context) error       { return k.store.FlushOffsets(ctx) }
 func (k shardKeeper) Groups() []string                      { return k.groupsWithOld(k.store.Groups()) }
 
-// Lead follows the leadership of the shard.
+// Lead runs f for each term in which this node leads the shard.
 func (k shardKeeper) Lead(ctx context.Context, f func(ctx context.Context, term uint64)) {
 	k.store.Lead(ctx, f)
 }
@@ -50,7 +50,8 @@ func (k shardKeeper) HasOffsets(name string) bool {
 	return k.store.HasOffsets(name) || len(k.withOld(name, nil)) > 0
 }
 
-// Records passes over groups with old names: their members join anew, under the new one.
+// Records yields the group records. It skips legacy names that are not valid UTF-8: their members rejoin under the
+// decoded name.
 func (k shardKeeper) Records(yield func(name string, record []byte) error) error {
 	return k.store.States(groupRecords, func(key string, value []byte) error {
 		if !utf8.ValidString(key) {
@@ -60,44 +61,44 @@ func (k shardKeeper) Records(yield func(name string, record []byte) error) error
 	})
 }
 
-// Pending yields what pendingKey names.
+// Pending yields the records of pending transactional offsets.
 func (k shardKeeper) Pending(yield func(name string, producerID int64, record []byte) error) error {
 	return k.store.States(pendingRecords, func(key string, value []byte) error {
 		id, name, _ := strings.Cut(strings.TrimPrefix(key, pendingRecords), "/")
 		producerID, err := strconv.ParseInt(id, 10, 64)
 		if err != nil {
-			return fmt.Errorf("record %q names no producer: %w", key, err)
+			return fmt.Errorf("invalid producer id in record key %q: %w", key, err)
 		}
 		return yield(name, producerID, value)
 	})
 }
 
-// memberRecords is what the keys of records begin with that members of consumer groups have.
+// memberRecords is the key prefix of consumer group member records.
 const memberRecords = "kafka.member/"
 
-// memberKey tells the group's length first: both names may have any characters.
+// memberKey starts with the length of the group name, because both names may contain any character.
 func memberKey(name, member string) string {
 	return memberRecords + strconv.Itoa(len(name)) + "/" + name + "/" + member
 }
 
-// Members yields the records of members.
+// Members yields the member records.
 func (k shardKeeper) Members(yield func(name, member string, record []byte) error) error {
 	return k.store.States(memberRecords, func(key string, value []byte) error {
 		length, rest, _ := strings.Cut(strings.TrimPrefix(key, memberRecords), "/")
 		n, err := strconv.Atoi(length)
 		if err != nil || n < 0 || n >= len(rest) {
-			return fmt.Errorf("the key of a member's record is %.100q", key)
+			return fmt.Errorf("invalid member record key %.100q", key)
 		}
 		return yield(rest[:n], rest[n+1:], value)
 	})
 }
 
-// Locks yields the records of queue locks.
+// Locks yields the queue lock records.
 func (k shardKeeper) Locks(yield func(name string, record []byte) error) error {
 	return group.EachLocks(k.store.States, yield)
 }
 
-// Store makes one command of the steps.
+// Store applies the steps atomically, as one command.
 func (k shardKeeper) Store(ctx context.Context, term uint64, steps []group.Step) error {
 	c := rocketcore.NewChange(term)
 	for _, s := range steps {
@@ -128,7 +129,7 @@ func (k shardKeeper) Store(ctx context.Context, term uint64, steps []group.Step)
 		case group.ForgetGroup:
 			c.ForgetAll(s.Group)
 		default:
-			panic(fmt.Sprintf("a step of type %T", s))
+			panic(fmt.Sprintf("unknown step type %T", s))
 		}
 	}
 	err := k.store.Coordinate(ctx, c)

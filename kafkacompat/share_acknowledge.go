@@ -16,21 +16,21 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ShareAcknowledge, v1-v2 (KIP-932): what became of records that a member of a share group has got.
+// ShareAcknowledge, v1-v2 (KIP-932): a share group member acknowledges records that it has acquired.
 //
-// v2 records are kept longer (KIP-1222). ShareFetch brings acknowledgements as well; here is what both do. Of a partition all acknowledgements count, or
-// none: clients are told one error for it.
+// v2 lock renewal (KIP-1222). ShareFetch also carries acknowledgements; this file has the code for both. A partition's
+// acknowledgements succeed or fail together, because the response has one error per partition.
 
-// What a member says of a record.
+// Acknowledgement types.
 const (
-	acknowledgesGap = 0 // there is none at this offset
+	acknowledgesGap = 0 // no record at this offset
 	acknowledges    = 1
 	releases        = 2
 	rejects         = 3
 	renews          = 4
 )
 
-// acknowledged are a member's acknowledgements in a partition, and what came of them.
+// partitionAcks holds a member's acknowledgements for one partition, and their result.
 type acknowledged struct {
 	topic   image.UUID
 	number  int32
@@ -93,33 +93,33 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// maxMemberID is how long the id of a member may be: that of a UUID as text.
+// maxMemberID is the maximum length of a member id: that of a UUID string.
 const maxMemberID = 36
 
-// checkSharing makes the checks that both requests begin with.
+// checkShareRequest runs the checks that ShareFetch and ShareAcknowledge have in common.
 func (f *Front) checkSharing(group, member *string) error {
 	switch {
 	case !f.servesShares(f.node.Image()):
 		return faultf(unsupportedVersion, noSharesYet)
 	case group == nil || *group == "" || len(*group) > math.MaxInt16:
-		return faultf(invalidRequest, "the group's id must have 1 to %d bytes", math.MaxInt16)
+		return faultf(invalidRequest, "group id must be 1 to %d bytes long", math.MaxInt16)
 	case member == nil || *member == "" || len(*member) > maxMemberID:
-		return faultf(invalidRequest, "the member's id must have 1 to %d bytes", maxMemberID)
+		return faultf(invalidRequest, "member id must be 1 to %d bytes long", maxMemberID)
 	}
 	return nil
 }
 
-// shareHolder is who settles what a member was lent. It is none of those of RocketMQ's consumers, which are below it.
+// shareHolder returns a member's lease holder id. The top bit separates it from the ids of RocketMQ consumers.
 func shareHolder(member string) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(member)) // it can't fail
+	_, _ = h.Write([]byte(member)) // cannot fail
 	return h.Sum64() | 1<<63
 }
 
-// settlingAtOnce bounds the partitions of a request that are settled at the same time.
+// maxConcurrentAcks limits how many partitions of a request are acknowledged concurrently.
 const settlingAtOnce = 64
 
-// settleShared says to the partitions' shards what a member says of its records.
+// applyAcks applies a member's acknowledgements on the partitions' shards.
 func (f *Front) settleShared(ctx context.Context, rights *rights, key sharesession.Key, all []acknowledged, renewing bool) {
 	img, rules := f.node.Image(), f.shareRules(key.Group)
 	var g errgroup.Group
@@ -141,23 +141,23 @@ func (f *Front) settleShared(ctx context.Context, rights *rights, key sharesessi
 			return nil
 		})
 	}
-	_ = g.Wait() // errors stand with their partitions
+	_ = g.Wait() // errors are recorded per partition
 }
 
-// checkAcknowledgements says why a partition's acknowledgements can't be right.
+// checkAcknowledgements validates a partition's acknowledgement batches.
 func checkAcknowledgements(batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, renewing bool) error {
 	end := int64(-1)
 	for i := range batches {
 		b := &batches[i]
 		switch n := int64(len(b.AcknowledgeTypes)); {
 		case b.FirstOffset > b.LastOffset || b.FirstOffset < end || b.FirstOffset < 0:
-			return faultf(invalidRequest, "offsets %d to %d are not in order", b.FirstOffset, b.LastOffset)
+			return faultf(invalidRequest, "acknowledgement batch for offsets %d to %d is invalid or out of order", b.FirstOffset, b.LastOffset)
 		case n == 0 || n > 1 && b.LastOffset-b.FirstOffset != n-1:
-			return faultf(invalidRequest, "%d acknowledgements for offsets %d to %d", n, b.FirstOffset, b.LastOffset)
+			return faultf(invalidRequest, "invalid number of acknowledgement types (%d) for offsets %d to %d", n, b.FirstOffset, b.LastOffset)
 		}
 		for _, t := range b.AcknowledgeTypes {
 			if t < acknowledgesGap || t > renews || t == renews && !renewing {
-				return faultf(invalidRequest, "an acknowledgement of type %d does not belong here", t)
+				return faultf(invalidRequest, "invalid acknowledgement type %d", t)
 			}
 		}
 		end = b.LastOffset
@@ -175,9 +175,9 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 		first, last := max(message.Offset(b.FirstOffset), lent.Settled), message.Offset(b.LastOffset)
 		switch {
 		case last < lent.Settled:
-			continue // all of it is settled
+			continue // the whole batch is already acknowledged
 		case last >= lent.Next:
-			return faultf(invalidRequest, "offset %d was not lent yet", last)
+			return faultf(invalidRequest, "offset %d has not been acquired", last)
 		}
 		next, leases := first, a.place.store.OpenLeases(key.Group, a.place.queue, first, last)
 		items = slices.Grow(items, len(leases))
@@ -188,7 +188,7 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 			next = open.Offset + 1
 			do, err := settlement(typeAt(b, open.Offset), rules)
 			if err == nil && open.Holder != holder {
-				err = faultf(invalidRecordState, "the member does not have the record at offset %d, or no longer", open.Offset)
+				err = faultf(invalidRecordState, "record at offset %d is not acquired by this member", open.Offset)
 			}
 			if err != nil {
 				return err
@@ -210,14 +210,14 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 	for i := 0; i < len(errs) && err == nil; i++ {
 		err = errs[i]
 	}
-	if err == nil { // now, since there may be no further fetch
+	if err == nil { // do it now, because there may be no further fetch
 		f.options().Lending.MoveSpent(ctx, key.Group, a.place.queue, spent)
 	}
 	f.options().Lending.CommitLent(key.Group, a.place.queue)
 	return err
 }
 
-// typeAt is what a member says of the record at an offset. One type stands for all.
+// typeAt returns the acknowledgement type for an offset. A single type applies to the whole batch.
 func typeAt(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, at message.Offset) int8 {
 	if len(b.AcknowledgeTypes) == 1 {
 		return b.AcknowledgeTypes[0]
@@ -225,11 +225,11 @@ func typeAt(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, a
 	return b.AcknowledgeTypes[int64(at)-b.FirstOffset]
 }
 
-// onlyGaps refuses acknowledgements of records that the group has settled, between two offsets. There may never have been any.
+// onlyGaps requires the gap type for the offsets in [from, to), which are already acknowledged or never had a record.
 func onlyGaps(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, from, to message.Offset) error {
 	for at := from; at < to; at++ {
 		if typeAt(b, at) != acknowledgesGap {
-			return faultf(invalidRecordState, "nobody has the record at offset %d: the group has settled it, or there is none", at)
+			return faultf(invalidRecordState, "record at offset %d is not in flight: it is already acknowledged or does not exist", at)
 		}
 		if len(b.AcknowledgeTypes) == 1 {
 			break
@@ -238,7 +238,7 @@ func onlyGaps(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch,
 	return nil
 }
 
-// settlement is what a member says of a record in the core's words.
+// settlement converts an acknowledgement type to the engine's operation.
 func settlement(kind int8, rules *shareRules) (rocketcore.Settlement, error) {
 	switch kind {
 	case releases:
@@ -247,15 +247,16 @@ func settlement(kind int8, rules *shareRules) (rocketcore.Settlement, error) {
 		return rocketcore.Settlement{Do: rocketcore.Reject}, nil
 	case renews:
 		if !rules.renews {
-			return rocketcore.Settlement{}, faultf(invalidRecordState, "members of the group may not keep records longer (share.renew.acknowledge.enable)")
+			return rocketcore.Settlement{}, faultf(invalidRecordState, "lock renewal is disabled for this group (share.renew.acknowledge.enable)")
 		}
 		return rocketcore.Settlement{Do: rocketcore.Extend, For: rules.lock.Milliseconds()}, nil
 	}
 	return rocketcore.Settlement{Do: rocketcore.Accept}, nil
 }
 
-// leaveShares ends a member's session, and gives back what it has and has said nothing of. Opened names a session whose connection was lost;
-// 0: the member closes it. Only in the first case does the delivery count: a record that crashes its consumers must become a dead letter.
+// closeShareSession closes a member's session and releases its unacknowledged records. opened identifies a session
+// whose connection was lost; it is 0 if the member closes the session. Only a lost connection counts as a delivery
+// attempt, so that a record that crashes its consumers becomes a dead letter.
 func (f *Front) leaveShares(ctx context.Context, key sharesession.Key, opened uint64) {
 	img, holder := f.node.Image(), shareHolder(key.Member)
 	back := rocketcore.Return
@@ -269,7 +270,7 @@ func (f *Front) leaveShares(ctx context.Context, key sharesession.Key, opened ui
 		}
 		p, err := f.partitionOf(img, topic, q.Number)
 		if err != nil {
-			continue // who leads it gives the records back when their time is over
+			continue // the partition's leader releases the records when their locks expire
 		}
 		var items []rocketcore.Settlement
 		for _, open := range p.store.OpenLeases(key.Group, q, 0, math.MaxInt64-1) {
@@ -281,7 +282,7 @@ func (f *Front) leaveShares(ctx context.Context, key sharesession.Key, opened ui
 			continue
 		}
 		if _, _, err := p.store.Settle(ctx, key.Group, q, items); err != nil && ctx.Err() == nil {
-			f.log.Warn("records of a member that has left a share group are only free when their time is over", "group", key.Group, "topic", p.name,
+			f.log.Warn("cannot release records of departed share group member; they stay locked until the lock expires", "group", key.Group, "topic", p.name,
 				"partition", q.Number, "reason", err)
 		}
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// acquire finds records for a member of a share group, and waits until there are some or its time is over.
+// acquire acquires records for a share group member, waiting until there are some or the deadline passes.
 //
-// Partitions are asked one after the other until there is enough. A partition that does not exist, or has another leader, ends the wait, so that the client
-// looks for it, unless there are others to wait for and it is the only kind of error that lasts.
+// Partitions are tried in order until the limits are reached. A partition error ends the wait, so that the client
+// refreshes its metadata. An unknown topic or partition does not, as long as there are other partitions to wait for.
 func (x *sharing) acquire(ctx context.Context, draining <-chan struct{}) {
 	if err := x.try(ctx); err != nil || x.records > 0 || x.failed() || time.Until(x.until) <= 0 {
 		return
@@ -44,7 +44,7 @@ func (x *sharing) acquire(ctx context.Context, draining <-chan struct{}) {
 	}
 }
 
-// failed says that a partition has an error of which the client has to hear at once.
+// failed reports whether a partition has an error that must be returned immediately.
 func (x *sharing) failed() bool {
 	missing := 0
 	for i := range x.parts {
@@ -69,14 +69,14 @@ func (x *sharing) watch() *rocketcore.LeaseWaiter {
 	return waiter
 }
 
-// lending is what is about to be lent of a partition.
+// pendingAcquisition is an acquisition in progress on one partition.
 type lending struct {
 	part      *shared
 	acquiring *rocketcore.Acquiring
 	spent     []rocketcore.SpentRecord
 }
 
-// try looks through the partitions once. An error says that there is no sense in going on.
+// try makes one pass over the partitions. An error means that the fetch must stop.
 func (x *sharing) try(ctx context.Context) error {
 	if err := x.find(ctx); err != nil {
 		return err
@@ -95,7 +95,7 @@ func (x *sharing) try(ctx context.Context) error {
 			break
 		}
 		a := x.acquisition(p)
-		a.Try = holding // to wait for one partition while holding another could deadlock
+		a.Try = holding // waiting for one partition while holding another could deadlock
 		acquiring, err := p.place.store.Acquire(ctx, &a)
 		switch {
 		case err == nil:
@@ -109,7 +109,7 @@ func (x *sharing) try(ctx context.Context) error {
 		x.finish(ctx, &under[i])
 	}
 	lender := x.front.options().Lending
-	for _, l := range under { // others may acquire by now
+	for _, l := range under { // other members can already acquire again
 		lender.MoveSpent(ctx, x.key.Group, l.part.queue, l.spent)
 		if l.acquiring.Proposed() || len(l.spent) > 0 {
 			lender.CommitLent(x.key.Group, l.part.queue)
@@ -118,15 +118,15 @@ func (x *sharing) try(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// reserve takes memory for what a try may bring, from what all fetches share. Without any, it still brings one batch.
+// reserve takes memory for one try from the shared fetch budget. Even without memory, a try returns one batch.
 func (x *sharing) reserve(ctx context.Context) {
 	ctx, cancel := context.WithDeadline(ctx, x.until)
 	defer cancel()
-	x.front.fetchMemory.give(x.reserved) // of a try whose records went to others
+	x.front.fetchMemory.give(x.reserved) // from an earlier try whose records went to other members
 	x.reserved = x.front.fetchMemory.await(ctx, int64(x.maxBytes))
 }
 
-// unreserve gives back what was not needed.
+// unreserve returns the unused memory.
 func (x *sharing) unreserve() {
 	if left := x.reserved - int64(x.bytes); left > 0 {
 		x.front.fetchMemory.give(left)
@@ -134,7 +134,7 @@ func (x *sharing) unreserve() {
 	}
 }
 
-// find finds the partitions, and where the group begins there.
+// find resolves the partitions and the group's start offset in each.
 func (x *sharing) find(ctx context.Context) error {
 	f, img, now := x.front, x.front.node.Image(), x.front.options().Now()
 	var queues []message.Queue
@@ -146,7 +146,7 @@ func (x *sharing) find(ctx context.Context) error {
 			p.place, err = f.partitionOf(img, topic, p.queue.Number)
 		}
 		if err == nil && p.place.groups != nil {
-			err = faultf(unknownTopicOrPartition, "topic %q only shows what the node keeps, and can't be shared", p.place.name)
+			err = faultf(unknownTopicOrPartition, "share groups cannot consume internal topic %q", p.place.name)
 		}
 		if p.err = err; err == nil {
 			queues = append(queues, p.queue)
@@ -166,7 +166,7 @@ func (x *sharing) find(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// acquisition asks for records of a partition, with the batches in which they lie.
+// acquisition builds the request to acquire a partition's records, together with their batches.
 func (x *sharing) acquisition(p *shared) rocketcore.Acquisition {
 	before := x.records
 	a := rocketcore.Acquisition{
@@ -175,7 +175,8 @@ func (x *sharing) acquisition(p *shared) rocketcore.Acquisition {
 	}
 	only := false
 	a.Take = func(found *rocketcore.Found, _ *message.Record, _ *message.Attributes, _ message.Offset, times int) rocketcore.Choice {
-		// What nobody could consume comes alone in the end, so that it does not take others along to the dead letters.
+		// Deliver a record alone on its last attempt, so that a poison record does not drag others into the dead letter
+		// topic.
 		last := times == x.rules.deliveries-1 && x.rules.deliveries > 2
 		if only || last && x.records > before {
 			return rocketcore.Full
@@ -194,7 +195,7 @@ func (x *sharing) acquisition(p *shared) rocketcore.Acquisition {
 	return a
 }
 
-// add copies a batch, with its header completed.
+// add copies a batch and sets its base offset and leader epoch.
 func (p *shared) add(found *rocketcore.Found) {
 	at := len(p.batches)
 	if size := at + len(found.Batch); size > cap(p.batches) {
@@ -209,7 +210,7 @@ func (p *shared) add(found *rocketcore.Found) {
 	batch.SetLeaderEpoch(p.place.home.LeaderEpoch(int64(found.Term)))
 }
 
-// finish learns which records of a partition the member has got.
+// finish waits for a partition's acquisition and records the acquired offsets.
 func (x *sharing) finish(ctx context.Context, l *lending) {
 	p := l.part
 	got, err := l.acquiring.Wait(ctx)

@@ -14,44 +14,45 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ShareFetch, v1-v2 (KIP-932): records of partitions that nobody else of the share group gets, for a while, and acknowledgements of earlier ones.
+// ShareFetch, v1-v2 (KIP-932): acquires records for one member of a share group under a time-limited lock, and
+// acknowledges earlier ones.
 //
-// v2 how strictly MaxRecords counts (KIP-1206), and records that are kept longer (KIP-1222), with which nothing is fetched.
+// v2 the acquire mode, which can make MaxRecords strict (KIP-1206), and lock renewal (KIP-1222), which fetches nothing.
 //
-// A request names the partitions that are new to its member's session (package sharesession). Batches come whole, as they lie; AcquiredRecords says which
-// of their records the member has got. share_acquire.go finds them.
+// A request lists the partitions to add to the member's session (package sharesession). Batches are returned whole, as
+// stored; AcquiredRecords lists the records that the member has acquired. See share_acquire.go.
 
-// sharing is a ShareFetch being answered.
+// shareFetch is the state of one ShareFetch request.
 type sharing struct {
 	front    *Front
 	key      sharesession.Key
 	rules    shareRules
 	listener string
-	rights   *rights // nil: nobody is asked
+	rights   *rights // nil: no authorization
 	epoch    int32
 
 	maxRecords, maxBytes int
-	exact                bool      // not one record more than maxRecords
-	until                time.Time // the answer must leave then
+	exact                bool      // maxRecords is a strict limit
+	until                time.Time // response deadline
 
 	acks  []acknowledged
-	renew bool // it only acknowledges
+	renew bool // the request only acknowledges and renews
 	parts []shared
 
-	records, bytes int   // found
-	reserved       int64 // bytes taken from Front.fetchMemory
+	records, bytes int   // acquired so far
+	reserved       int64 // bytes reserved from Front.fetchMemory
 }
 
-// shared is a partition of which a member wants records.
+// sharePartition is one partition of a share fetch.
 type shared struct {
 	queue message.Queue
 	place partition
-	begin message.Offset // where the group begins if it was lent nothing there
+	begin message.Offset // the group's start offset if it has no lease state here
 	err   error
 
 	batches []byte
-	memory  *memory.Block  // of batches
-	last    message.Offset // base offset of the last of them
+	memory  *memory.Block  // backs batches
+	last    message.Offset // base offset of the last batch
 	lent    []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 }
 
@@ -64,7 +65,7 @@ func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 		if resp.ErrorCode != shareSessionLimitReached {
 			return kafka.Now(resp)
 		}
-		return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { // else the client would ask again at once
+		return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { // delay the error, or the client would retry immediately
 			select {
 			case <-time.After(time.Until(x.until)):
 			case <-r.Conn.Draining():
@@ -85,7 +86,7 @@ func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// newSharing takes a request in, and brings its member's session up to date.
+// newShareFetch builds a share fetch from a request and updates the member's session.
 func (f *Front) newSharing(r *kafka.Request, req *kmsg.ShareFetchRequest) (*sharing, error) {
 	o := f.options()
 	x := &sharing{
@@ -103,7 +104,7 @@ func (f *Front) newSharing(r *kafka.Request, req *kmsg.ShareFetchRequest) (*shar
 		return x, err
 	}
 	if x.renew && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0) {
-		return x, faultf(invalidRequest, "a request with renewing acknowledgements fetches nothing: its limits and its wait must be 0")
+		return x, faultf(invalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 in a request with renew acknowledgements")
 	}
 	x.key = sharesession.Key{Group: *req.GroupID, Member: *req.MemberID}
 	asked := x.takeTopics(req)
@@ -114,7 +115,7 @@ func (f *Front) newSharing(r *kafka.Request, req *kmsg.ShareFetchRequest) (*shar
 	}
 	x.rules = f.shareRules(x.key.Group)
 	if n := len(partitions); n > 0 && !x.renew {
-		x.parts = make([]shared, n) // another partition comes first each time
+		x.parts = make([]shared, n) // rotate the first partition on each request
 		for i := range x.parts {
 			x.parts[i].queue = partitions[(i+int(x.epoch))%n]
 		}
@@ -122,7 +123,7 @@ func (f *Front) newSharing(r *kafka.Request, req *kmsg.ShareFetchRequest) (*shar
 	return x, nil
 }
 
-// takeTopics copies what was asked out of the request.
+// takeTopics copies the partitions and acknowledgements out of the request.
 func (x *sharing) takeTopics(req *kmsg.ShareFetchRequest) *sharesession.Request {
 	r := &sharesession.Request{Key: x.key, Epoch: req.ShareSessionEpoch}
 	for i := range req.Topics {
@@ -149,7 +150,7 @@ func (x *sharing) takeTopics(req *kmsg.ShareFetchRequest) *sharesession.Request 
 	return r
 }
 
-// run settles what the member acknowledges, and finds records for it.
+// run applies the member's acknowledgements and acquires records for it.
 func (x *sharing) run(ctx context.Context, draining <-chan struct{}) *sharedAnswer {
 	x.front.settleShared(ctx, x.rights, x.key, x.acks, x.renew)
 	if x.epoch == sharesession.Last {
@@ -218,7 +219,7 @@ func (x *sharing) response() *kmsg.ShareFetchResponse {
 	return resp
 }
 
-// sharedAnswer gives its memory back when it has left.
+// shareFetchResponse is a response that releases its memory after it is written.
 type sharedAnswer struct {
 	*kmsg.ShareFetchResponse
 	*sharing
@@ -227,12 +228,12 @@ type sharedAnswer struct {
 
 var _ kafka.Gatherer = (*sharedAnswer)(nil)
 
-// foundBytes is what counts for quotas.
+// foundBytes returns the bytes that count against the consumer's quota.
 func (a *sharedAnswer) foundBytes() int { return a.bytes }
 
-// Gather encodes the answer.
+// Gather encodes the response.
 func (a *sharedAnswer) Gather(head []byte) net.Buffers {
-	const perPartition, perRun = 128, 19 // bytes around the batches; if that is too little, append makes room
+	const perPartition, perRun = 128, 19 // estimated overhead; append grows the buffer if necessary
 	size := a.bytes + perPartition*(1+len(a.acks))
 	for i := range a.parts {
 		if runs := len(a.parts[i].lent); runs > 0 {
@@ -243,7 +244,7 @@ func (a *sharedAnswer) Gather(head []byte) net.Buffers {
 	return net.Buffers{head, a.AppendTo(a.encoded.Allocate(size)[:0])}
 }
 
-// Release gives the memory back.
+// Release frees the response's memory.
 func (a *sharedAnswer) Release() {
 	a.front.fetchMemory.give(a.reserved)
 	a.encoded.Release()

@@ -6,9 +6,10 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// ShareGroupDescribe, v1 (KIP-932): share groups with their members, and the partitions of which these get records.
+// ShareGroupDescribe, v1 (KIP-932): share groups with their members and assignments.
 //
-// RocketMQ's members are shown with the topics that they read, and without partitions. DescribeShareGroupOffsets tells how far a group has come.
+// RocketMQ members are listed with their subscribed topics and no partitions. DescribeShareGroupOffsets returns a
+// group's offsets.
 
 func (f *Front) shareGroupDescribe(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ShareGroupDescribeRequest)
@@ -24,7 +25,7 @@ func (f *Front) shareGroupDescribe(r *kafka.Request) kafka.Reply {
 	return kafka.Now(resp)
 }
 
-// describeShareGroup keeps of a consumer group's description what a share group has, too.
+// describeShareGroup converts a consumer group description to the share group format.
 func (f *Front) describeShareGroup(name string, topics *topicSnapshot) kmsg.ShareGroupDescribeResponseGroup {
 	d, out := f.describeConsumerGroup(name, shareKind, topics), kmsg.NewShareGroupDescribeResponseGroup()
 	out.GroupID, out.ErrorCode, out.ErrorMessage = name, d.ErrorCode, d.ErrorMessage

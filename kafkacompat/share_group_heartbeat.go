@@ -7,16 +7,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// ShareGroupHeartbeat, v1 (KIP-932): a member of a share group joins, lives, hears of which partitions it shall get records, and leaves.
+// ShareGroupHeartbeat, v1 (KIP-932): a share group member joins, stays alive, receives its assignment and leaves.
 //
-// Members share partitions, so an assignment is the member's at once. The answer names partitions only if they are others than before, or if the request
-// names topics.
+// Members share partitions, so an assignment takes effect immediately. The response carries the assignment only if it
+// has changed or the request lists topics.
 
 func (f *Front) shareGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ShareGroupHeartbeatRequest)
 	host, err := f.shareCoordinator(req)
 	if err != nil {
-		f.complaints.about(r.Conn, "a member of a share group was refused", "group", req.GroupID, "err", err)
+		f.complaints.about(r.Conn, "share group heartbeat rejected", "group", req.GroupID, "err", err)
 		return kafka.Now(sharingResponse(group.Heard{Err: err}))
 	}
 	return awaitHeard(r, host, &group.ConsumerHeartbeat{
@@ -25,14 +25,14 @@ func (f *Front) shareGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	}, sharingResponse)
 }
 
-// noSharesYet is why share groups are refused while nodes of older versions run.
-const noSharesYet = "not all nodes of the cluster know share groups (KIP-932) yet: upgrade them"
+// noSharesYet is the error message for share group requests while the cluster has older nodes.
+const noSharesYet = "not all nodes support share groups (KIP-932) yet; upgrade them"
 
 func (f *Front) shareCoordinator(req *kmsg.ShareGroupHeartbeatRequest) (*group.Host, error) {
 	if !f.servesShares(f.node.Image()) {
 		return nil, faultf(unsupportedVersion, noSharesYet)
 	}
-	wrong := "" // in Kafka's own words
+	wrong := "" // Kafka's wording
 	switch {
 	case req.MemberID == "":
 		wrong = "MemberId can't be empty."
@@ -50,7 +50,7 @@ func (f *Front) shareCoordinator(req *kmsg.ShareGroupHeartbeatRequest) (*group.H
 	return nil, faultf(invalidRequest, "%s", wrong)
 }
 
-// sharingResponse is the response to a member of a consumer group, in the type that share groups have for it.
+// shareHeartbeatResponse converts a heartbeat result to the share group response type.
 func sharingResponse(h group.Heard) *kmsg.ShareGroupHeartbeatResponse {
 	from, resp := heardResponse(h), kmsg.NewPtrShareGroupHeartbeatResponse()
 	resp.ErrorCode, resp.ErrorMessage = from.ErrorCode, from.ErrorMessage

@@ -10,10 +10,11 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// ShareOptions say what share groups may do (KIP-932). The zero value of a field means its default; names in parentheses are Kafka's.
+// ShareOptions configures share groups (KIP-932). A zero field selects its default; the names in parentheses are
+// Kafka's.
 type ShareOptions struct {
-	// Lock is how long a member has records, Deliveries how often one is delivered, and Locks how many a group may have or wait for in a partition. Groups
-	// may set them for themselves, within bounds.
+	// Lock is the acquisition lock duration, Deliveries the delivery count limit, and Locks the limit of a group's
+	// in-flight or pending records per partition. Groups may override them within the bounds.
 	Lock, MinLock, MaxLock                   time.Duration // (group.share.record.lock.duration.ms) Default 30 s, 15 s to 60 s
 	Deliveries, MinDeliveries, MaxDeliveries int           // (group.share.delivery.count.limit) Default 5, 2 to 10
 	Locks, MinLocks, MaxLocks                int           // (group.share.partition.max.record.locks) Default 2000, 100 to 4000
@@ -35,15 +36,15 @@ func (o ShareOptions) WithDefaults() ShareOptions {
 	return o
 }
 
-// maxLocks keeps what one request may lend and acknowledge within what a shard takes at once.
+// maxLocks keeps the records that one request acquires or acknowledges within the size of one shard command.
 const maxLocks = 10_000
 
-// Validate says what is wrong with options that have their defaults.
+// Validate checks options to which the defaults have been applied.
 func (o ShareOptions) Validate() error {
 	var errs []error
 	for _, l := range o.limits() {
 		if l.least <= 0 || l.value < l.least || l.value > l.most {
-			errs = append(errs, fmt.Errorf("group.%s is %d, must be from %d to %d, the bounds of what groups may set", l.config, l.value, l.least, l.most))
+			errs = append(errs, fmt.Errorf("group.%s is %d, must be from %d to %d (the bounds for group overrides)", l.config, l.value, l.least, l.most))
 		}
 	}
 	if o.MaxLocks > maxLocks {
@@ -52,13 +53,13 @@ func (o ShareOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// shareLimit is a number that groups may set for themselves.
+// shareLimit is a numeric setting that groups may override, with its bounds.
 type shareLimit struct {
 	config             string
 	least, value, most int64
 }
 
-// of is what holds for a group.
+// of returns a group's effective value, clamped to the bounds.
 func (l *shareLimit) of(configs map[string]string) int64 {
 	if n, err := strconv.ParseInt(configs[l.config], 10, 64); err == nil {
 		return min(max(n, l.least), l.most)
@@ -74,12 +75,12 @@ func (o *ShareOptions) limits() [3]shareLimit {
 	}
 }
 
-// shareRules are what holds for a share group.
+// shareRules are the effective settings of a share group.
 type shareRules struct {
 	lock              time.Duration
 	deliveries, locks int
-	uncommitted       bool // it also gets what was not committed
-	renews            bool // its members may keep records longer
+	uncommitted       bool // isolation level read_uncommitted
+	renews            bool // members may renew locks
 	reset             controller.OffsetReset
 }
 
@@ -89,14 +90,14 @@ func (f *Front) shareRules(group string) shareRules {
 		configs = g.Configs
 	}
 	limits := f.options().Share.limits()
-	reset, _ := controller.ParseOffsetReset(configs[controller.ShareReset]) // it was checked when it was set
+	reset, _ := controller.ParseOffsetReset(configs[controller.ShareReset]) // validated when it was set
 	return shareRules{
 		lock: time.Duration(limits[0].of(configs)) * time.Millisecond, deliveries: int(limits[1].of(configs)), locks: int(limits[2].of(configs)),
 		uncommitted: configs[controller.ShareIsolation] != "read_committed", renews: configs[controller.ShareRenew] != "false", reset: reset,
 	}
 }
 
-// begin is where a group begins in a partition of which it has committed nothing.
+// begin returns the start offset in a partition for which the group has no committed offset.
 func (r *shareRules) begin(p *partition, now time.Time) (int64, error) {
 	from := int64(latestOffset)
 	switch {
@@ -106,7 +107,7 @@ func (r *shareRules) begin(p *partition, now time.Time) (int64, error) {
 		from = now.Add(-r.reset.Ago).UnixMilli()
 	}
 	offset, _, err := p.offsetFor(from, rocketcore.ReadUncommitted)
-	if err == nil && offset < 0 { // nothing is as young as that
+	if err == nil && offset < 0 { // no record is that recent
 		offset, _, err = p.offsetFor(latestOffset, rocketcore.ReadUncommitted)
 	}
 	return int64(offset), err

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// lender has groups begin where they were first asked to, and remembers what is not delivered any more.
+// fakeLeaseManager keeps the first start offset that it resolves for each queue, and records dead letters.
 type lender struct {
 	mu    sync.Mutex
 	begin map[message.Queue]message.Offset
@@ -54,7 +54,7 @@ func shareHeartbeat(member string, epoch int32, topics ...string) *kmsg.ShareGro
 	return req
 }
 
-// TestShareGroupHeartbeat goes through the life of a share group, with the answers that Apache Kafka 4.3.1 gives to the same requests.
+// TestShareGroupHeartbeat covers a share group's life cycle. The expected responses are those of Apache Kafka 4.3.1.
 func TestShareGroupHeartbeat(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups(), Lending: &lender{}})
@@ -78,8 +78,8 @@ func TestShareGroupHeartbeat(t *testing.T) {
 		{"a", 9, "", fencedMemberEpoch, ""},
 		{"b", 1, "", unknownMemberID, ""},
 		{"b", 0, "orders", none, "2: 2 3"},
-		{"a", 1, "", none, "2: 0 1"}, // at once: nobody has to give anything up first
-		{"a", 1, "", none, "2: -"},   // the answer got lost
+		{"a", 1, "", none, "2: 0 1"}, // immediate: share groups have no revocation
+		{"a", 1, "", none, "2: -"},   // retry after a lost response
 		{"c", 0, "orders", none, "3: 3"},
 		{"b", -1, "", none, "-1: -"},
 		{"c", 3, "orders", none, "4: 2 3"},
@@ -109,21 +109,21 @@ func TestShareGroupHeartbeat(t *testing.T) {
 	if r := beat(t, c, consumerHeartbeat("x", 0, nil)); r.ErrorCode != groupIDNotFound {
 		t.Errorf("a consumer in a share group: %+v", r)
 	}
-	n.restart() // what was answered is stored
+	n.restart() // acknowledged state is durable
 	n.loaded()
 	if r := ask(t, n.dial(), shareHeartbeat("a", 2), 1, kmsg.NewPtrShareGroupHeartbeatResponse()); r.ErrorCode != none || r.MemberEpoch != 4 {
 		t.Errorf("after a restart: %+v", r)
 	}
 }
 
-// sharer speaks for members of a share group that get records of one topic.
+// shareClient sends requests for share group members that consume one topic.
 type sharer struct {
 	t     *testing.T
 	c     net.Conn
 	topic *image.Topic
 }
 
-// acknowledgementBatches reads "0-2:1 4-5:2,3": offsets with their acknowledgements.
+// acknowledgementBatches parses "0-2:1 4-5:2,3": offset ranges with their acknowledgement types.
 func acknowledgementBatches(t testing.TB, text string) (all []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) {
 	for _, part := range strings.Fields(text) {
 		b := kmsg.NewShareAcknowledgeRequestTopicPartitionAcknowledgementBatch()
@@ -143,7 +143,8 @@ func acknowledgementBatches(t testing.TB, text string) (all []kmsg.ShareAcknowle
 	return all
 }
 
-// fetch returns what a member has got, as "0-2×1": offsets and how often they were delivered; "!3" is an error, "ack!3" one of acknowledgements.
+// fetch returns the acquired records as "0-2×1": offsets and delivery count. "!3" is an error code, and "ack!3" an
+// acknowledgement error code.
 func (s *sharer) fetch(member string, epoch int32, acks string, change func(*kmsg.ShareFetchRequest)) string {
 	s.t.Helper()
 	req := kmsg.NewPtrShareFetchRequest()
@@ -201,7 +202,8 @@ func (s *sharer) acknowledge(member string, epoch int32, acks string) string {
 	return ""
 }
 
-// TestSharing: sessions, acknowledgements and their errors, as Apache Kafka 4.3.1 answers the same requests.
+// TestShareFetchAndAcknowledge covers sessions, acknowledgements and their errors. The expected responses are those of
+// Apache Kafka 4.3.1.
 func TestSharing(t *testing.T) {
 	t.Parallel()
 	d := openNode(t, Options{Lending: &lender{}})
@@ -266,7 +268,8 @@ func TestSharing(t *testing.T) {
 	}
 }
 
-// TestLostSharer: what a member has is free as soon as its connection is gone, and the delivery counts.
+// TestDisconnectReleasesRecords: a member's records are released as soon as its connection is lost, and the delivery
+// attempt counts.
 func TestLostSharer(t *testing.T) {
 	t.Parallel()
 	d := openNode(t, Options{Lending: &lender{}})

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// openNode is openDoor with a shard behind it, in memory.
+// openNode is openServer with an in-memory shard.
 func openNode(t testing.TB, o Options) *door {
 	t.Helper()
 	d := openDoor(t, o)
@@ -55,7 +55,7 @@ func openNode(t testing.TB, o Options) *door {
 	return d
 }
 
-// produceOne sends one batch to a partition and returns the answer for it.
+// produceOne sends one batch to a partition and returns the partition's response.
 func produceOne(t testing.TB, c net.Conn, version int16, topic *image.Topic, partition int32, acks int16, records []byte) kmsg.ProduceResponseTopicPartition {
 	t.Helper()
 	send(t, c, produceRequest(topic, partition, acks, records), version)
@@ -71,7 +71,7 @@ func produceRequest(topic *image.Topic, partition int32, acks int16, records []b
 	return req
 }
 
-// mustProduce is produceOne that must succeed; it returns the base offset.
+// mustProduce is produceOne that fails the test on error. It returns the base offset.
 func mustProduce(t testing.TB, c net.Conn, topic *image.Topic, partition int32, records []byte) int64 {
 	t.Helper()
 	got := produceOne(t, c, 9, topic, partition, -1, records)
@@ -90,7 +90,7 @@ func fetchRequest(topic *image.Topic, partition int32, offset int64, wait time.D
 	return req
 }
 
-// fetchOne asks for one partition.
+// fetchOne fetches one partition.
 func fetchOne(t testing.TB, c net.Conn, version int16, req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
 	t.Helper()
 	send(t, c, req, version)

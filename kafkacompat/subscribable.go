@@ -13,13 +13,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// subscribable follows the topics of the image for consumer groups. Its snapshots stay the same as long as no topic comes, goes or grows, and no rule changes.
+// subscribable tracks the image's topics for consumer groups. The snapshot version changes only when a topic is
+// created, deleted or expanded, or an ACL changes.
 type subscribable struct {
 	mu   sync.Mutex
 	last *topicSnapshot
 }
 
-// at is the snapshot of an image.
+// at returns the snapshot for an image.
 func (s *subscribable) at(img *image.Image) *topicSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,36 +33,36 @@ func (s *subscribable) at(img *image.Image) *topicSnapshot {
 	return s.last
 }
 
-// topicSnapshot are the topics of an image as Kafka's consumers name them.
+// topicSnapshot is the set of an image's topics, by their Kafka names.
 type topicSnapshot struct {
 	img     *image.Image
 	version uint64
 	*expressions
 }
 
-// expressions are those that were compared with the topics of one version.
+// expressions caches the matches of regular expressions for one snapshot version.
 type expressions struct {
 	mu    sync.Mutex
-	known map[string]*matching // guarded by mu, like what is in it
-	size  int                  // how many topics they match together
+	known map[string]*matching // guarded by mu, including the values
+	size  int                  // total number of matched topics
 }
 
-// What is remembered of expressions; beyond that all are compared anew.
+// Limits of the expression cache. Exceeding one clears the cache.
 const (
 	maxExpressions = 1 << 10
 	maxMatching    = 1 << 20
 )
 
-// matching are the topics that a regular expression matches, in the order of their names.
+// regexMatches holds the topics that a regular expression matches, ordered by name.
 type matching struct {
 	regex  *regexp.Regexp
 	topics []group.Topic
-	asked  bool // for this snapshot
+	asked  bool // used with this snapshot
 }
 
 var _ group.Topics = (*topicSnapshot)(nil)
 
-// after is the snapshot of a later image. What expressions match is taken over, and only topics that have changed are compared with them.
+// after returns the snapshot for a later image. It carries over cached matches and evaluates only the changed topics.
 func (s *topicSnapshot) after(img *image.Image) *topicSnapshot {
 	var changes [][2]*image.Topic
 	for was, is := range img.TopicChanges(s.img) {
@@ -76,7 +77,7 @@ func (s *topicSnapshot) after(img *image.Image) *topicSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for text, m := range s.known {
-		if m.asked { // by somebody who may come again
+		if m.asked { // likely to be used again
 			next.remember(text, m.after(changes))
 		}
 	}
@@ -138,7 +139,7 @@ func (s *topicSnapshot) Matching(text string) ([]group.Topic, error) {
 		m.asked = true
 		return m.topics, nil
 	}
-	_, err := regexp.Compile(text) // alone: it might close the brackets below
+	_, err := regexp.Compile(text) // compile it alone too: unbalanced parentheses could escape the anchors below
 	regex, also := regexp.Compile("^(?:" + text + ")$")
 	if err = cmp.Or(err, also); err != nil {
 		return nil, fmt.Errorf("%w: %w", group.ErrInvalidRegex, err)

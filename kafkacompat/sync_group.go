@@ -11,10 +11,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// SyncGroup, v0-v5: a member asks for its assignment; the leader brings those of all. The answer comes when they are stored.
+// SyncGroup, v0-v5: a member requests its assignment; the leader supplies those of all members. The response is sent
+// when they are stored.
 //
-// v3 static members (KIP-345); v4 flexible; v5 protocol type and name, which the request must have and which are compared
-// (KIP-559). v1, v2 throttle times only. The assignment is the leader's bytes, untouched.
+// v3 static members (KIP-345); v4 flexible; v5 protocol type and name, which are required and validated (KIP-559). v1
+// and v2 change only throttling. The leader's assignment bytes are passed through unchanged.
 
 func (f *Front) syncGroup(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.SyncGroupRequest)
@@ -30,15 +31,15 @@ func (f *Front) syncGroup(r *kafka.Request) kafka.Reply {
 		ProtocolType: req.ProtocolType, Protocol: req.Protocol, Assignments: make([]group.Assignment, len(req.GroupAssignment)),
 	}
 	for i, a := range req.GroupAssignment {
-		// A copy: the group holds it for longer than the frame is there.
+		// Copy the bytes: the group outlives the request's frame.
 		s.Assignments[i] = group.Assignment{Member: a.MemberID, Bytes: bytes.Clone(a.MemberAssignment)}
 	}
 	answer, draining := host.Sync(s), r.Conn.Draining()
-	r.Body = nil // it may wait long
+	r.Body = nil // the wait may be long
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		began := time.Now()
 		synced, ok := answer.Wait(ctx, draining)
-		r.Asked = time.Since(began) // a rebalance waits for others
+		r.Asked = time.Since(began) // a rebalance waits for other members
 		if !ok {
 			synced = group.Synced{Err: group.ErrUnavailable}
 		}

@@ -12,10 +12,10 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// Clients that take more than their quotas allow are answered at once, and told how long to wait. Most do; the node reads nothing of the others until
-// then, either (KIP-219).
+// A client that exceeds its quota gets an immediate response with a throttle time. Most clients honor it; to enforce
+// it, the node also stops reading from the connection for that time (KIP-219).
 
-// limited puts quotas behind the handlers of a table.
+// limited wraps each handler of an API table with quota enforcement.
 func (f *Front) limited(apis []kafka.API) []kafka.API {
 	for i := range apis {
 		apis[i].Handle = f.limit(apis[i].Handle)
@@ -41,7 +41,7 @@ func (f *Front) limit(handle kafka.Handler) kafka.Handler {
 				return kafka.Now(answer)
 			}
 			if wait = take(controller.MutationRate, float64(created)); knows {
-				wait = 0 // the next one is refused
+				wait = 0 // the next request is rejected instead
 			}
 		}
 		if produced, ok := r.Body.(*kmsg.ProduceRequest); ok {
@@ -75,7 +75,7 @@ func recordBytes(r *kmsg.ProduceRequest) (bytes int) {
 	return bytes
 }
 
-// foundBytes are those of the batches that an answer has.
+// foundBytes returns the size of the response's batches.
 func (x *fetch) foundBytes() (bytes int) {
 	for i := range x.parts {
 		bytes += len(x.parts[i].old)
@@ -86,10 +86,10 @@ func (x *fetch) foundBytes() (bytes int) {
 	return bytes
 }
 
-// SetThrottle is what the answer tells of quotas.
+// SetThrottle sets the response's throttle time.
 func (x *fetch) SetThrottle(ms int32) { x.throttled = ms }
 
-// mutations are the partitions that a request creates or deletes (KIP-599).
+// mutations counts the partitions that a request creates or deletes (KIP-599).
 func (f *Front) mutations(img *image.Image, r *kafka.Request) (partitions int) {
 	size := func(topic string) int {
 		if t, ok := img.Resolve(topic); ok {
@@ -122,7 +122,7 @@ func (f *Front) mutations(img *image.Image, r *kafka.Request) (partitions int) {
 	return partitions
 }
 
-// knowsRefusals says whether a client knows THROTTLING_QUOTA_EXCEEDED.
+// supportsQuotaError reports whether the request version supports THROTTLING_QUOTA_EXCEEDED.
 func knowsRefusals(r kmsg.Request) bool {
 	switch r.(type) {
 	case *kmsg.CreateTopicsRequest:

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/kraft/quota"
 )
 
-// throttled notes how long a client is told to wait.
+// throttleHook records the longest throttle time that a client receives.
 type throttled struct {
 	mu   sync.Mutex
 	most time.Duration
@@ -46,12 +46,12 @@ func quotaFor(remove bool, value float64, key string, entity ...string) kadm.Alt
 	return e
 }
 
-// stoppedLimits have a clock that stands still, so waits follow from what was taken and not from how fast the test runs.
+// stoppedLimits returns limits with a frozen clock, so that throttle times depend on usage and not on the test's speed.
 func stoppedLimits() *quota.Limits {
 	return &quota.Limits{Now: func() time.Time { return time.Unix(1000, 0) }}
 }
 
-// TestQuotas: what franz-go's administrator limits is told to clients, and shown to administrators.
+// TestQuotas: quotas set by franz-go's admin client throttle clients and can be described.
 func TestQuotas(t *testing.T) {
 	d := openNode(t, Options{Quotas: stoppedLimits()})
 	d.node.create("orders", 1)
@@ -108,7 +108,8 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// TestQuotaOfCreations: clients that know the error are told to come again later, and the others wait.
+// TestControllerMutationQuota: clients that support THROTTLING_QUOTA_EXCEEDED get that error, and older ones are
+// throttled.
 func TestQuotaOfCreations(t *testing.T) {
 	d := openNode(t, Options{Quotas: stoppedLimits()})
 	admin := kadm.NewClient(franz(t, d, kgo.RetryTimeout(0), kgo.RequestRetries(0)))
@@ -119,7 +120,7 @@ func TestQuotaOfCreations(t *testing.T) {
 		created, err := admin.CreateTopic(t.Context(), partitions, -1, nil, topic)
 		return errors.Join(err, created.Err)
 	}
-	must.OK(t, create("large", 11)) // a window's worth, and one more
+	must.OK(t, create("large", 11)) // one more than a window's worth
 	if err := create("small", 1); !errors.Is(err, kerr.ThrottlingQuotaExceeded) {
 		t.Errorf("a topic too many: %v", err)
 	}

@@ -12,11 +12,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// tellMembers ends a transaction in its queues and groups, in all shards at once, and returns those that have not heard of it.
+// sendMarkers ends a transaction in its queues and groups, on all shards concurrently. It returns the members that
+// still need the marker.
 func (f *Front) tellMembers(ctx context.Context, coordinatorEpoch int32, e *txn.End) (left []txn.Member, err error) {
 	shards, gone := f.shardsOf(e.Members)
 	if gone {
-		// A coordinator that has just started may not know the newest topics yet.
+		// A newly started coordinator may not know the newest topics yet.
 		if err := f.node.Barrier(ctx); err != nil {
 			return e.Members, err
 		}
@@ -45,8 +46,8 @@ func (f *Front) tellMembers(ctx context.Context, coordinatorEpoch int32, e *txn.
 	return left, err
 }
 
-// shardsOf sorts members by the shards that have them, queues before groups. Gone says that there are queues of topics that are not known:
-// nobody can read them.
+// shardsOf groups members by shard, queues before groups. gone reports that some queues belong to unknown topics; those
+// cannot be read and need no marker.
 func (f *Front) shardsOf(members []txn.Member) (shards map[image.ShardID][]txn.Member, gone bool) {
 	img := f.node.Image()
 	shards = map[image.ShardID][]txn.Member{}
@@ -65,7 +66,7 @@ func (f *Front) shardsOf(members []txn.Member) (shards map[image.ShardID][]txn.M
 	return shards, gone
 }
 
-// endHere ends a transaction in queues and groups of a shard that this node leads.
+// endLocally ends a transaction in the queues and groups of a shard that this node leads.
 func (f *Front) endHere(ctx context.Context, shard image.ShardID, m *transactionMessage) (answer transactionAnswer) {
 	members, err := m.members()
 	answer.Codes = make([]Code, len(members))
@@ -103,7 +104,7 @@ func (f *Front) endHere(ctx context.Context, shard image.ShardID, m *transaction
 			fail(0, len(queues), err)
 		}
 		for i, err := range errs {
-			if err != nil && !errors.Is(err, rocketcore.ErrInvalidProducerEpoch) { // the producer has gone on there: it was ended before
+			if err != nil && !errors.Is(err, rocketcore.ErrInvalidProducerEpoch) { // a newer epoch means that the transaction has already ended there
 				fail(i, i+1, err)
 			}
 		}

@@ -11,18 +11,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// transactionKeeper is a shard as a transaction coordinator sees it.
+// transactionStorage adapts a shard to the storage interface of the transaction coordinator.
 type transactionKeeper struct{ store *rocketcore.Store }
 
 var _ txn.Keeper = transactionKeeper{}
 
-// transactionRecords is what the keys of transactional ids' records begin with, in the shard.
+// transactionRecords is the key prefix of transactional id records in a shard's state.
 const transactionRecords = "kafka.transaction/"
 
 func (k transactionKeeper) Leadership() (term uint64, leads bool) { return k.store.Leadership() }
 func (k transactionKeeper) Barrier(ctx context.Context) error     { return k.store.Barrier(ctx) }
 
-// Lead follows the leadership of the shard.
+// Lead runs f for each term in which this node leads the shard.
 func (k transactionKeeper) Lead(ctx context.Context, f func(ctx context.Context, term uint64)) {
 	k.store.Lead(ctx, f)
 }
@@ -34,10 +34,10 @@ func (k transactionKeeper) Records(yield func(id string, record []byte) error) e
 	})
 }
 
-// WaitRoom waits for room in the shard's log.
+// WaitCapacity waits until the shard's log accepts more proposals.
 func (k transactionKeeper) WaitRoom(ctx context.Context) { k.store.WaitRoom(ctx) }
 
-// Store makes one command of the writes.
+// Store proposes the writes as one command.
 func (k transactionKeeper) Store(term uint64, writes []txn.Write) (txn.Storing, error) {
 	c := rocketcore.NewChange(term)
 	for _, w := range writes {
@@ -51,7 +51,7 @@ func (k transactionKeeper) Store(term uint64, writes []txn.Write) (txn.Storing, 
 	return transactionStoring{stored}, ofCoordinator(err)
 }
 
-// transactionStoring has errors as a transaction coordinator knows them.
+// transactionWrite is a pending write that reports errors in the transaction coordinator's terms.
 type transactionStoring struct{ *rocketcore.Coordination }
 
 func (s transactionStoring) Err() error { return ofCoordinator(s.Coordination.Err()) }
@@ -63,7 +63,7 @@ func ofCoordinator(err error) error {
 	return err
 }
 
-// Settle ends a transaction in the shard's own queues.
+// EndLocally ends a transaction in the shard's own queues.
 func (k transactionKeeper) Settle(term uint64, e *txn.End) func(context.Context) []txn.Member {
 	var queues []message.Queue
 	for _, m := range e.Members {

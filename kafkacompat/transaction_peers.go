@@ -10,10 +10,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// transactionMessage is what a node asks the leader of a shard about transactions: with Ends, to end one in the shard's queues and groups;
-// otherwise whether one has some queues and groups.
+// transactionRequest is an inter-node request to a shard's leader. With Ends, it ends a transaction in the shard's
+// queues and groups; otherwise it verifies that queues and groups belong to a transaction.
 type transactionMessage struct {
-	// Metadata is the version by which the sender knows the topics; the receiver waits until it knows as much.
+	// Metadata is the sender's metadata version. The receiver waits until it has reached that version.
 	Metadata uint64       `json:"metadata"`
 	ID       string       `json:"id,omitempty"`
 	Producer txn.Producer `json:"producer"`
@@ -23,17 +23,18 @@ type transactionMessage struct {
 	Ends   bool  `json:"ends,omitempty"`
 	Bumped bool  `json:"bumped,omitempty"`
 	Commit bool  `json:"commit,omitempty"`
-	Epoch  int32 `json:"epoch,omitempty"` // of the coordinator
+	Epoch  int32 `json:"epoch,omitempty"` // coordinator epoch
 }
 
-// transactionAnswer has a code for each member.
+// transactionResponse has one error code per member.
 type transactionAnswer struct {
 	Codes []Code `json:"codes"`
-	Text  string `json:"text,omitempty"` // of one of the errors
+	Text  string `json:"text,omitempty"` // message of one of the errors
 	Epoch int32  `json:"epoch,omitempty"`
 }
 
-// encodeMembers writes the number of queues (4), of each topic (16) and number (4), and the names of groups behind their lengths (2).
+// encodeMembers writes the queue count (4 bytes), each queue's topic id (16) and number (4), and then the group names,
+// each prefixed by its length (2).
 func encodeMembers(members []txn.Member) []byte {
 	le := binary.LittleEndian
 	b := make([]byte, 4, 4+20*len(members))
@@ -53,7 +54,7 @@ func encodeMembers(members []txn.Member) []byte {
 	return b
 }
 
-// members reads what encodeMembers wrote: the queues, in their order, and then the groups.
+// members decodes the output of encodeMembers: the queues in order, then the groups.
 func (m *transactionMessage) members() (out []txn.Member, err error) {
 	r := fields.Reader{Rest: m.Members}
 	for range r.Count(20) {
@@ -66,12 +67,12 @@ func (m *transactionMessage) members() (out []txn.Member, err error) {
 		out = append(out, txn.Member{Group: r.Text()})
 	}
 	if r.Failed {
-		return nil, errors.New("the members of a transaction are cut off")
+		return nil, errors.New("truncated transaction member list")
 	}
 	return out, nil
 }
 
-// askShard has the leader of a shard answer, here or on another node.
+// callShard sends a request to a shard's leader, which may be this node.
 func (f *Front) askShard(ctx context.Context, id image.ShardID, m *transactionMessage) (transactionAnswer, error) {
 	m.Metadata = f.node.Image().Version()
 	answer, err := f.shards.Ask(ctx, id, m)
@@ -81,7 +82,7 @@ func (f *Front) askShard(ctx context.Context, id image.ShardID, m *transactionMe
 	return answer, err
 }
 
-// answerTransaction answers such a question where this node leads the shard.
+// serveTransactionRequest handles a request for a shard that this node leads.
 func (f *Front) answerTransaction(ctx context.Context, shard image.ShardID, m *transactionMessage) (transactionAnswer, error) {
 	if err := f.awaitMetadata(ctx, m.Metadata); err != nil {
 		return transactionAnswer{}, err
@@ -92,7 +93,7 @@ func (f *Front) answerTransaction(ctx context.Context, shard image.ShardID, m *t
 	return f.checkHere(ctx, m), nil
 }
 
-// awaitMetadata returns when this node's metadata are as new as a version.
+// awaitMetadata waits until this node's metadata reaches version.
 func (f *Front) awaitMetadata(ctx context.Context, version uint64) error {
 	for {
 		known := f.node.Image().Version()

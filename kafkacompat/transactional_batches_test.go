@@ -20,7 +20,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// coordinated is a coordinator that knows what it is told.
+// fakeCoordinator records verification requests and returns a preset result.
 type coordinated struct {
 	asked  []string
 	answer error
@@ -31,7 +31,7 @@ func (c *coordinated) verify(_ context.Context, id string, p txn.Producer, queue
 	return 0, slices.Repeat([]error{c.answer}, len(queues))
 }
 
-// transacting sends batches of producers' transactions as their clients do.
+// txnProducer sends transactional batches as a client would.
 type transacting struct {
 	t     *testing.T
 	conn  net.Conn
@@ -74,7 +74,8 @@ func transactOn(t *testing.T, d *door, c *coordinated) *transacting {
 	return &transacting{t: t, conn: d.dial(t), topic: d.node.create("orders", 1), next: map[int64]int32{}}
 }
 
-// TestIsolation: consumers of both isolation levels, a client that we did not write among them, beside open, committed and aborted transactions.
+// TestIsolation runs consumers of both isolation levels, including a third-party client, against open, committed and
+// aborted transactions.
 func TestIsolation(t *testing.T) {
 	d := openNode(t, Options{})
 	c := &coordinated{}
@@ -120,7 +121,7 @@ func TestIsolation(t *testing.T) {
 		t.Errorf("an open record is found by its time, at %d", found)
 	}
 
-	// A waiting consumer hears of the end of the transaction.
+	// The end of the transaction wakes a waiting consumer.
 	waiting := d.dial(t)
 	req := fetchRequest(x.topic, 0, 0, time.Minute)
 	req.IsolationLevel = 1
@@ -151,7 +152,8 @@ func TestIsolation(t *testing.T) {
 	}
 }
 
-// TestProduceAsksTheCoordinator: what a producer is told when the coordinator does not know its transaction, in each version.
+// TestProduceVerifiesTransaction checks the error in each Produce version when the coordinator does not know the
+// transaction.
 func TestProduceAsksTheCoordinator(t *testing.T) {
 	d := openNode(t, Options{})
 	c := &coordinated{}
@@ -185,7 +187,7 @@ func TestProduceAsksTheCoordinator(t *testing.T) {
 	}
 }
 
-// TestHangingTransaction finds and ends a transaction by franz-go's admin client, as kafka-transactions does.
+// TestHangingTransaction finds and aborts a transaction with franz-go's admin client, as kafka-transactions does.
 func TestHangingTransaction(t *testing.T) {
 	d := openNode(t, Options{})
 	x := transactOn(t, d, &coordinated{})
@@ -211,7 +213,7 @@ func TestHangingTransaction(t *testing.T) {
 	if p := described["orders"].Partitions[0].ActiveProducers[7]; err != nil || p.CurrentTxnStartOffset != -1 || p.CoordinatorEpoch != 0 {
 		t.Errorf("%+v, %v", p, err)
 	}
-	if code := x.end(99, true); code != none { // it fences the producer's older epochs
+	if code := x.end(99, true); code != none { // fences the producer's older epochs
 		t.Error(code)
 	}
 	var gone kadm.TopicsSet
@@ -221,7 +223,7 @@ func TestHangingTransaction(t *testing.T) {
 	}
 }
 
-// TestTransactionsWaitForTheUpgrade: nothing of a transaction goes into a log that older nodes read, too.
+// TestTransactionsWaitForTheUpgrade: no transactional data is written to a log that older nodes also read.
 func TestTransactionsWaitForTheUpgrade(t *testing.T) {
 	d := openNode(t, Options{})
 	x := transactOn(t, d, &coordinated{})

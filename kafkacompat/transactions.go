@@ -11,17 +11,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// A transactional id is coordinated by the leader of the shard to which its name leads, like a group's. What its requests mean is in package
-// txn; the files of the requests translate.
+// Like a group, a transactional id is coordinated by the leader of the shard that its name maps to. Package txn
+// implements the semantics; the per-API files only translate.
 
-// servesTransactions says that all nodes know transactions.
+// servesTransactions reports whether all nodes support transactions.
 func (f *Front) servesTransactions(img *image.Image) bool { return controller.Transactions(img) }
 
-// noTransactionsYet is why a transactional id is refused.
-const noTransactionsYet = "transactions are served when all nodes of the cluster know them, and this one has older nodes"
+// noTransactionsYet is the error message for a transactional id while the cluster has older nodes.
+const noTransactionsYet = "transactions require all nodes to be upgraded"
 
-// transactions finds the host of a transactional id. It exists if this node has a replica of the id's shard; whether that one leads, the
-// host says.
+// transactions returns a transactional id's host. The host exists if this node has a replica of the id's shard; the
+// host itself checks leadership.
 func (f *Front) transactions(id string) (*txn.Host, error) {
 	found, err := f.groups.find(f.node.Image().Slot(id))
 	if err != nil {
@@ -30,7 +30,7 @@ func (f *Front) transactions(id string) (*txn.Host, error) {
 	return found.transactions, nil
 }
 
-// members are queues as members of a transaction.
+// members converts queues to transaction members.
 func members(queues []message.Queue) []txn.Member {
 	out := make([]txn.Member, len(queues))
 	for i, q := range queues {
@@ -39,9 +39,9 @@ func members(queues []message.Queue) []txn.Member {
 	return out
 }
 
-// verifyTransaction says of each queue whether a producer's transaction has it, by asking its coordinator on whichever node. With add the
-// queues are taken in first, as in version 2 of transactions, where producers don't do that themselves. If they lie in the coordinator's own shard,
-// that need not be durable before the batches are, which come behind it in the same log.
+// verifyTransaction checks with the coordinator, local or remote, that each queue belongs to a producer's transaction.
+// With add, it first adds the queues, as transaction version 2 requires. If they are in the coordinator's own shard,
+// the addition need not be durable first, because the batches follow it in the same log.
 func (f *Front) verifyTransaction(ctx context.Context, id string, p txn.Producer, queues []message.Queue, add bool, store *rocketcore.Store) (term uint64, errs []error) {
 	found, err := f.groups.find(f.node.Image().Slot(id))
 	if !add || err != nil || found.store != store {
@@ -58,13 +58,13 @@ func (f *Front) verifyTransaction(ctx context.Context, id string, p txn.Producer
 	return term, errs
 }
 
-// checkTransaction is verifyTransaction for any members. It returns the coordinator's epoch, too.
+// checkTransaction is verifyTransaction for any members. It also returns the coordinator epoch.
 func (f *Front) checkTransaction(ctx context.Context, id string, p txn.Producer, asked []txn.Member, add bool) (int32, []error) {
 	shard := f.node.Image().Slot(id)
 	errs := make([]error, len(asked))
 	answer, err := f.askShard(ctx, shard, &transactionMessage{ID: id, Producer: p, Add: add, Members: encodeMembers(asked)})
 	if err == nil && len(answer.Codes) != len(errs) {
-		err = faultf(coordinatorNotAvailable, "the coordinator of transactional id %.100q answers for %d partitions of %d", id, len(answer.Codes), len(errs))
+		err = faultf(coordinatorNotAvailable, "coordinator of transactional id %.100q returned %d results for %d partitions", id, len(answer.Codes), len(errs))
 	}
 	for i := range errs {
 		switch {
@@ -77,7 +77,7 @@ func (f *Front) checkTransaction(ctx context.Context, id string, p txn.Producer,
 	return answer.Epoch, errs
 }
 
-// checkHere is checkTransaction for an id that is coordinated here.
+// checkLocally is checkTransaction for an id that this node coordinates.
 func (f *Front) checkHere(ctx context.Context, m *transactionMessage) (answer transactionAnswer) {
 	asked, err := m.members()
 	answer.Codes = make([]Code, len(asked))

@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// initTransactional asks for a producer until the coordinator has loaded.
+// initTransactional retries InitProducerId until the coordinator has loaded.
 func initTransactional(t *testing.T, c net.Conn, id string, timeout int32, version int16) *kmsg.InitProducerIDResponse {
 	t.Helper()
 	for {
@@ -36,8 +36,8 @@ func endTransaction(t *testing.T, c net.Conn, id string, p *kmsg.InitProducerIDR
 	return ask(t, c, req, version, kmsg.NewPtrEndTxnResponse())
 }
 
-// TestTransactionRequestsInEveryVersion runs one transaction with clients of every age. How the answers compare with those of Apache Kafka is
-// a matter of `make conformance-peers`.
+// TestTransactionRequestsInEveryVersion runs one transaction in every request version. `make conformance-peers`
+// compares the responses with Apache Kafka's.
 func TestTransactionRequestsInEveryVersion(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.node.create("orders", 2)
@@ -75,7 +75,7 @@ func TestTransactionRequestsInEveryVersion(t *testing.T) {
 		if got := endTransaction(t, c, id, p, true, upTo(5)); got.ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, got)
 		}
-		for { // groups hear of the decision a moment later
+		for { // the marker reaches the group asynchronously
 			if got := fetchStable(t, c, name); got.ErrorCode != unstableOffsetCommit {
 				if got.Offset != 10+int64(version) {
 					t.Errorf("v%d: after the end %+v", version, got)
@@ -93,7 +93,7 @@ func fetchStable(t *testing.T, c net.Conn, name string) kmsg.OffsetFetchResponse
 	return ask(t, c, req, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
 }
 
-// TestListTransactions asks by every filter.
+// TestListTransactions exercises every filter.
 func TestListTransactions(t *testing.T) {
 	now := time.Now()
 	n := openGroupNode(t, Options{Now: func() time.Time { return now }})
@@ -134,7 +134,8 @@ func TestListTransactions(t *testing.T) {
 	}
 }
 
-// TestTransactionTimeouts: what takes too long is aborted, its producer is fenced, and a time-out can't be longer than allowed.
+// TestTransactionTimeouts: an expired transaction is aborted and its producer fenced, and a timeout above the maximum
+// is rejected.
 func TestTransactionTimeouts(t *testing.T) {
 	n := openGroupNode(t, Options{Transactions: txn.Options{MaxTimeout: time.Minute}})
 	n.node.create("orders", 1)
@@ -164,7 +165,7 @@ func TestTransactionTimeouts(t *testing.T) {
 	}
 }
 
-// TestTransactionsSurviveRestarts: a coordinator goes on where the last one stopped.
+// TestTransactionsSurviveRestarts: a new coordinator resumes from the stored state.
 func TestTransactionsSurviveRestarts(t *testing.T) {
 	n := openGroupNode(t, Options{})
 	n.node.create("orders", 1)
@@ -188,7 +189,8 @@ func TestTransactionsSurviveRestarts(t *testing.T) {
 	}
 }
 
-// TestRestartTellsOfDecisions: a node that starts finds a transaction that was decided, and tells a shard that it leads itself by now.
+// TestRestartSendsPendingMarkers: a starting node finds a decided transaction and writes its marker to a shard that the
+// node has since become leader of.
 func TestRestartTellsOfDecisions(t *testing.T) {
 	n := openGroupNode(t, Options{})
 	topic := ledElsewhere(t, &door{node: n.node})
@@ -216,8 +218,9 @@ func TestRestartTellsOfDecisions(t *testing.T) {
 	}
 }
 
-// TestTransactionOfOneShard: where the partition lies in the coordinator's shard, the log has few entries for a transaction, each of which takes a sync:
-// one for the first batch and one for the end. That the end is complete goes with the next one, or by itself after one of the log's ticks.
+// TestTransactionOfOneShard: if the partition is in the coordinator's shard, a transaction needs only two synced log
+// entries: one for the first batch and one for the end. The completion record is written with the next entry, or alone
+// after one log tick.
 func TestTransactionOfOneShard(t *testing.T) {
 	n := openGroupNode(t, Options{})
 	topic := n.node.create("orders", 1)

@@ -12,10 +12,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// TxnOffsetCommit, v0-v6: a group's progress is stored when the producer's transaction is committed.
+// TxnOffsetCommit, v0-v6: stores a group's offsets, which take effect when the producer's transaction commits.
 //
-// v2 leader epochs; v3 generation, member and static member (KIP-447), flexible; v4 TRANSACTION_ABORTABLE; v5 takes the group into the
-// transaction by itself (version 2 of transactions, KIP-890); v6 topic ids. v1 throttle times only.
+// v2 leader epochs; v3 generation, member id and instance id (KIP-447), flexible; v4 TRANSACTION_ABORTABLE; v5 adds the
+// group to the transaction implicitly (transaction version 2, KIP-890); v6 topic ids. v1 changes only throttling.
 
 func (f *Front) txnOffsetCommit(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.TxnOffsetCommitRequest)
@@ -29,7 +29,7 @@ func (f *Front) txnOffsetCommit(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// plainCommit is a request as it would be without a transaction; versions are those of OffsetCommit that say the same.
+// plainCommit converts the request to an OffsetCommit request of the equivalent version.
 func plainCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	out := kmsg.NewPtrOffsetCommitRequest()
 	if out.Version = 5; req.Version >= 2 {
@@ -81,14 +81,14 @@ func (f *Front) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetComm
 	switch {
 	case !ok:
 		return ctx.Err()
-	case errors.Is(err, group.ErrStaleEpoch): // producers know generations only
+	case errors.Is(err, group.ErrStaleEpoch): // producers do not understand member epoch errors
 		return fmt.Errorf("%w: %w", group.ErrIllegalGeneration, err)
 	}
 	return err
 }
 
-// inGroup is what the transaction's coordinator says, as the group's tells it. Where the same request works in a moment, clients must not
-// look for another coordinator: this one is the group's.
+// txnCommitError maps an error of the transaction coordinator to one that the group coordinator can return. A transient
+// error must not make the client look for another coordinator, because this node is the right one for the group.
 func inGroup(version int16, err error) error {
 	switch code := codeOf(err); {
 	case code == concurrentTransactions, code == coordinatorNotAvailable, code == notCoordinator, code == coordinatorLoading, code == requestTimedOut:

@@ -10,23 +10,23 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// UpdateFeatures, v0-v2: changes the level of a cluster's features (KIP-584).
+// UpdateFeatures, v0-v2 (KIP-584): changes the levels of cluster features.
 //
-// v1 the kind of change, and dry runs (KIP-778); v2 no list of results (KIP-1022), which says nothing anyway: one change that
-// is refused refuses them all, in every version. Each feature has one level that is served, so what is granted is to leave it
-// there.
+// v1 upgrade type and dry runs (KIP-778); v2 drops the per-feature results (KIP-1022), which add nothing: in every
+// version, one rejected update rejects all. Each feature supports one level, so only updates to the current level
+// succeed.
 
-// feature is a feature that clients learn of in ApiVersions answers, at the one level that it has.
+// feature is a feature that ApiVersions advertises, with its only supported level.
 type feature struct {
 	name  string
 	level int16
 }
 
-// features are what is finalized by a cluster. metadata.version 7 (3.3-IV3) is the lowest that Kafka 4 has, a cluster without ZooKeeper
-// and nothing else: what later levels promise (directories by id, eligible leaders) is not there. A feature that is not in
-// this list is at level 0, which a client takes as: don't use it. With transaction.version 2 producers leave it to Produce and
-// TxnOffsetCommit to take partitions and groups into a transaction (KIP-890). group.version 1 is the consumer protocol (KIP-848),
-// share.version 1 share groups (KIP-932).
+// features returns the finalized features. metadata.version 7 (3.3-IV3) is the lowest level in Kafka 4, a basic KRaft
+// cluster; the features of later levels (directory ids, eligible leader replicas) are not supported. An unlisted
+// feature is at level 0, which clients treat as disabled. With transaction.version 2, Produce and TxnOffsetCommit add
+// partitions and groups to a transaction implicitly (KIP-890). group.version 1 is the consumer protocol (KIP-848), and
+// share.version 1 is share groups (KIP-932).
 func (f *Front) features(img *image.Image) []feature {
 	known := []feature{{"metadata.version", 7}}
 	if f.servesTransactions(img) {
@@ -41,12 +41,12 @@ func (f *Front) features(img *image.Image) []feature {
 	return known
 }
 
-// atRest are Kafka's other features, as long as they are not in the list. They are at level 0 and can be left there; a name that is neither
-// is unknown.
+// knownFeatures are Kafka's other features. Unless finalized, they are at level 0, and an update to level 0 succeeds.
+// Any other name is unknown.
 var atRest = map[string]bool{"kraft.version": true, "transaction.version": true, "group.version": true, "eligible.leader.replicas.version": true,
 	"share.version": true, "streams.version": true}
 
-// The kinds of changes.
+// Upgrade types.
 const (
 	upgrade         = 1
 	safeDowngrade   = 2
@@ -61,7 +61,7 @@ func (f *Front) updateFeatures(r *kafka.Request) kafka.Reply {
 		u := &req.FeatureUpdates[i]
 		err := updateFeature(f.features(f.node.Image()), req.Version, u)
 		if seen[u.Feature] {
-			err = faultf(invalidRequest, "feature %.100q stands twice in one request", u.Feature)
+			err = faultf(invalidRequest, "duplicate feature %.100q in request", u.Feature)
 		}
 		if err != nil {
 			resp.Results = nil
@@ -85,7 +85,7 @@ func updateFeature(features []feature, version int16, u *kmsg.UpdateFeaturesRequ
 		}
 	}
 	if kind < upgrade || kind > unsafeDowngrade {
-		return faultf(invalidUpdateVersion, "feature %.100q: there is no kind %d of changes", u.Feature, kind)
+		return faultf(invalidUpdateVersion, "feature %.100q: unknown upgrade type %d", u.Feature, kind)
 	}
 	for _, known := range features {
 		if known.name != u.Feature {
@@ -94,11 +94,11 @@ func updateFeature(features []feature, version int16, u *kmsg.UpdateFeaturesRequ
 		if u.MaxVersionLevel == known.level {
 			return nil
 		}
-		return faultf(invalidUpdateVersion, "feature %s can't be at level %d, %d is the only one that is served",
+		return faultf(invalidUpdateVersion, "feature %s does not support level %d, only level %d",
 			known.name, u.MaxVersionLevel, known.level)
 	}
 	if u.MaxVersionLevel == 0 && atRest[u.Feature] {
 		return nil
 	}
-	return faultf(invalidUpdateVersion, "feature %.100q is not served", u.Feature)
+	return faultf(invalidUpdateVersion, "feature %.100q is not supported", u.Feature)
 }

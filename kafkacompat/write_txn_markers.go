@@ -13,12 +13,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// WriteTxnMarkers, v1, v2: ends transactions in partitions that are led here. Tools do so with transactions that hang (KIP-664:
-// kafka-transactions --abort); the coordinators of this cluster have another way.
+// WriteTxnMarkers, v1-v2: ends transactions in partitions that this node leads. Tools use it to abort hanging
+// transactions (KIP-664: kafka-transactions --abort); the cluster's own coordinators use an inter-node request instead.
 //
-// v2 says by which version of transactions the epoch is meant.
+// v2 adds the transaction version, which determines how the epoch is interpreted.
 
-// bumpedSince is the first version of transactions that end with the epoch of the producer's next one.
+// bumpedSince is the first transaction version whose markers carry the producer's next epoch.
 const bumpedSince = 2
 
 func (f *Front) writeTxnMarkers(r *kafka.Request) kafka.Reply {
@@ -36,14 +36,14 @@ func (f *Front) writeTxnMarkers(r *kafka.Request) kafka.Reply {
 		for i := range req.Markers {
 			began := time.Now()
 			f.writeMarker(ctx, &req.Markers[i], &resp.Markers[i])
-			f.log.Info("a transaction was ended by request", "client", r.Conn.RemoteAddr(), "who", r.Conn.String(), "producer", req.Markers[i].ProducerID,
+			f.log.Info("transaction marker written on client request", "client", r.Conn.RemoteAddr(), "connection", r.Conn.String(), "producer", req.Markers[i].ProducerID,
 				"epoch", req.Markers[i].ProducerEpoch, "commit", req.Markers[i].Committed, "took", time.Since(began))
 		}
 		return resp, nil
 	})
 }
 
-// marking is what a marker is to do in one shard.
+// shardMarkers holds a marker's partitions in one shard, with their response entries.
 type marking struct {
 	queues []message.Queue
 	out    []*kmsg.WriteTxnMarkersResponseMarkerTopicPartition
@@ -85,7 +85,7 @@ func (f *Front) writeMarker(ctx context.Context, m *kmsg.WriteTxnMarkersRequestM
 	}
 }
 
-// markable finds a partition that may have transactions.
+// markerPartition resolves a partition that can have transactions.
 func (f *Front) markable(img *image.Image, topic string, number int32) (partition, error) {
 	t, err := f.topicNamed(img, topic)
 	if err != nil {

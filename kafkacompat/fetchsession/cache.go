@@ -14,29 +14,29 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// What a fetch of a session is refused with; Kafka's codes of the same names.
+// Session errors, with the corresponding Kafka error codes.
 var (
-	ErrNotFound = errors.New("there is no such fetch session")           // FETCH_SESSION_ID_NOT_FOUND
-	ErrEpoch    = errors.New("the fetch session is at another epoch")    // INVALID_FETCH_SESSION_EPOCH
-	ErrTopicIDs = errors.New("the fetch session names topics otherwise") // FETCH_SESSION_TOPIC_ID_ERROR
+	ErrNotFound = errors.New("fetch session not found")                               // FETCH_SESSION_ID_NOT_FOUND
+	ErrEpoch    = errors.New("invalid fetch session epoch")                           // INVALID_FETCH_SESSION_EPOCH
+	ErrTopicIDs = errors.New("fetch session uses topic ids and names inconsistently") // FETCH_SESSION_TOPIC_ID_ERROR
 )
 
-// Epochs that mean something else than a place in a session (FetchMetadata).
+// Epochs with a special meaning (FetchMetadata).
 const (
-	InitialEpoch = 0  // a full fetch that wants a session
-	FinalEpoch   = -1 // a full fetch that wants none
+	InitialEpoch = 0  // a full fetch that creates a session
+	FinalEpoch   = -1 // a full fetch without a session
 )
 
-// Options bound a cache; a zero field means its default.
+// Options sets a cache's limits. A zero field selects its default.
 type Options struct {
-	Slots      int           // sessions (max.incremental.fetch.session.cache.slots). Default 1000; negative: none
-	Partitions int           // of all sessions together. Default 500,000
-	Age        time.Duration // of a session that may have to go. Default 2 minutes
-	Random     func() int32  // for ids; default random
+	Slots      int           // session limit (max.incremental.fetch.session.cache.slots). Default 1000; negative: no sessions
+	Partitions int           // partition limit of all sessions together. Default 500,000
+	Age        time.Duration // minimum age or idle time for eviction. Default 2 minutes
+	Random     func() int32  // source of session ids; default math/rand
 	Metrics    *metrics.Registry
 }
 
-// WithDefaults fills zero fields.
+// WithDefaults replaces zero fields with their defaults.
 func (o Options) WithDefaults() Options {
 	if o.Slots == 0 {
 		o.Slots = 1000
@@ -53,37 +53,37 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// Validate names the first option that makes no sense.
+// Validate reports invalid options.
 func (o Options) Validate() error {
 	if o.Partitions < 0 || o.Age < 0 {
-		return fmt.Errorf("fetch sessions: %d partitions and an age of %v must not be negative", o.Partitions, o.Age)
+		return fmt.Errorf("fetch sessions: partition limit (%d) and eviction age (%v) must not be negative", o.Partitions, o.Age)
 	}
 	return nil
 }
 
-// Request is what a fetch says of its session.
+// Request holds the session fields of a Fetch request.
 type Request struct {
 	ID, Epoch int32
-	ByID      bool // its topics are named by id
-	Count     int  // of Asked
+	ByID      bool // topics are identified by id
+	Count     int  // number of entries in Partitions
 	Asked     iter.Seq2[Place, Ask]
 	Forgotten iter.Seq[Place]
 }
 
-// Place is a partition as a client names it.
+// Partition identifies a partition as the client does.
 type Place struct {
 	Topic
 	Number int32
 }
 
-// Cache keeps the sessions of a node. All methods are safe for concurrent use.
+// Cache holds a node's fetch sessions. All methods are safe for concurrent use.
 type Cache struct {
 	opts     Options
 	counters counters
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	sessions map[int32]*Session
-	size     int // partitions
+	size     int // total partitions
 }
 
 type counters struct {
@@ -91,20 +91,21 @@ type counters struct {
 	evicted, refused     metrics.Counter
 }
 
-// New makes an empty cache. o has been validated.
+// New returns an empty cache. o must be valid.
 func New(o Options) *Cache {
 	o = o.WithDefaults()
 	r := o.Metrics
 	return &Cache{opts: o, sessions: map[int32]*Session{}, counters: counters{
-		sessions:   r.Gauge("duolog_kafka_fetch_sessions", "Fetch sessions that consumers have."),
+		sessions:   r.Gauge("duolog_kafka_fetch_sessions", "Active fetch sessions."),
 		partitions: r.Gauge("duolog_kafka_fetch_session_partitions", "Partitions in fetch sessions."),
-		evicted:    r.Counter("duolog_kafka_fetch_sessions_evicted_total", "Fetch sessions that had to go for another."),
-		refused:    r.Counter("duolog_kafka_fetch_sessions_refused_total", "Full fetches that got no session because none was free."),
+		evicted:    r.Counter("duolog_kafka_fetch_sessions_evicted_total", "Fetch sessions evicted for a new session."),
+		refused:    r.Counter("duolog_kafka_fetch_sessions_refused_total", "Full fetches that got no session because the cache was full."),
 	}}
 }
 
-// Open finds or begins the session of a fetch and brings it up to date. Without a session the fetch is answered from its
-// request alone, in full. epoch is for Session.Tell. Errors: ErrNotFound, ErrEpoch, ErrTopicIDs. (FetchManager.newContext)
+// Open finds or creates a fetch's session and applies the request to it, like Kafka's FetchManager.newContext. If s is
+// nil, the fetch is a full fetch without a session. Pass epoch to Session.BeginResponse. The errors are ErrNotFound,
+// ErrEpoch and ErrTopicIDs.
 func (c *Cache) Open(now time.Time, r Request) (s *Session, epoch int32, full bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,18 +129,18 @@ func (c *Cache) Open(now time.Time, r Request) (s *Session, epoch int32, full bo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Epoch != s.epoch {
-		return nil, 0, false, fmt.Errorf("%w: %d instead of %d", ErrEpoch, r.Epoch, s.epoch)
+		return nil, 0, false, fmt.Errorf("%w: got %d, expected %d", ErrEpoch, r.Epoch, s.epoch)
 	}
 	return c.advance(now, s, r)
 }
 
-// advance takes the changes of an incremental fetch in. The caller holds both locks.
+// advance applies the changes of an incremental fetch. The caller holds both locks.
 func (c *Cache) advance(now time.Time, s *Session, r Request) (*Session, int32, bool, error) {
 	for p, ask := range r.Asked {
 		s.add(p.Topic, p.Number, ask)
 		if c.size-s.size+s.count > c.opts.Partitions {
 			c.drop(s)
-			return nil, 0, false, fmt.Errorf("%w: %d grew too large and was closed", ErrNotFound, r.ID)
+			return nil, 0, false, fmt.Errorf("%w: session %d exceeded the partition limit and was closed", ErrNotFound, r.ID)
 		}
 	}
 	for p := range r.Forgotten {
@@ -154,7 +155,7 @@ func (c *Cache) advance(now time.Time, s *Session, r Request) (*Session, int32, 
 	return s, s.epoch, false, nil
 }
 
-// begin makes a session of a full fetch; nil if there is no room. The caller holds mu.
+// begin creates a session for a full fetch, or returns nil if the cache is full. The caller holds mu.
 func (c *Cache) begin(now time.Time, r Request) *Session {
 	full := func() bool { return len(c.sessions) >= c.opts.Slots || c.size+r.Count > c.opts.Partitions }
 	possible := c.opts.Slots > 0 && r.Count <= c.opts.Partitions
@@ -178,8 +179,9 @@ func (c *Cache) begin(now time.Time, r Request) *Session {
 	return s
 }
 
-// evict makes room for a session of so many partitions: the one that has been silent longest goes, if that is long enough, or
-// the smallest of those that have lived as long, if it is smaller. (FetchSessionCache.tryEvict; consumers have no privileges.)
+// evict removes one session to admit a new one of the given size. It prefers the longest idle session if that has been
+// idle for Age; otherwise it takes the smallest session older than Age, if that is smaller than the new one. This
+// follows FetchSessionCache.tryEvict, without privileged sessions.
 func (c *Cache) evict(now time.Time, size int) bool {
 	var silent, small *Session
 	for _, s := range c.sessions {
@@ -201,8 +203,8 @@ func (c *Cache) evict(now time.Time, size int) bool {
 	return true
 }
 
-// SetSlots changes how many sessions there may be; 0 and less: none. Those that are too many end now, the longest silent first:
-// their consumers send full fetches then.
+// SetSlots changes the session limit; 0 or less disables sessions. Excess sessions are closed immediately, longest idle
+// first, and their consumers fall back to full fetches.
 func (c *Cache) SetSlots(slots int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -225,7 +227,7 @@ func (c *Cache) resize(s *Session, size int) {
 	s.size = size
 }
 
-// Len is the number of sessions and of the partitions in them.
+// Len returns the number of sessions and their total number of partitions.
 func (c *Cache) Len() (sessions, partitions int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

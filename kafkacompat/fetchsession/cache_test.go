@@ -15,7 +15,7 @@ var start = time.Unix(1_700_000_000, 0)
 
 func place(topic string, number int32) Place { return Place{Topic{Name: topic}, number} }
 
-// request asks for partitions 0..n-1 of one topic.
+// request requests partitions 0..n-1 of one topic.
 func request(id, epoch int32, n int) Request {
 	return Request{ID: id, Epoch: epoch, Count: n,
 		Asked: func(yield func(Place, Ask) bool) {
@@ -29,7 +29,7 @@ func request(id, epoch int32, n int) Request {
 	}
 }
 
-// mustOpen begins a session.
+// mustOpen creates a session.
 func mustOpen(t *testing.T, c *Cache, now time.Time, n int) *Session {
 	t.Helper()
 	s, epoch, full, err := c.Open(now, request(0, InitialEpoch, n))
@@ -53,12 +53,12 @@ func TestEviction(t *testing.T) {
 	if _, _, full, err := c.Open(now, request(busy.id, 1, 0)); full || err != nil {
 		t.Fatal(err)
 	}
-	// The one that was silent for more than a minute goes.
+	// The session that has been idle for more than a minute is evicted.
 	third := mustOpen(t, c, now, 4)
 	if alive(c, old) || !alive(c, young) || !alive(c, busy) {
 		t.Error("not the silent session went")
 	}
-	// None is silent now; the smallest that is older than a minute goes, for a larger one.
+	// No session is idle. The smallest one older than a minute is evicted, but only for a larger one.
 	if s, _, _, _ := c.Open(now, request(0, InitialEpoch, 3)); s != nil {
 		t.Error("a session went for one of its size")
 	}
@@ -114,12 +114,12 @@ func TestEpochs(t *testing.T) {
 	if _, _, _, err := c.Open(start, byID); !errors.Is(err, ErrTopicIDs) {
 		t.Error(err)
 	}
-	// A full fetch with the id of a session ends it.
+	// A full fetch with a session's id closes that session.
 	again, _, _, err := c.Open(start, request(s.id, InitialEpoch, 2))
 	if err != nil || again == nil || alive(c, s) {
 		t.Errorf("%v %v", again, err)
 	}
-	// A session without partitions is none.
+	// A session without partitions is closed.
 	last := request(again.id, 1, 0)
 	last.Forgotten = func(yield func(Place) bool) { _ = yield(place("orders", 0)) && yield(place("orders", 1)) }
 	if s, _, full, err := c.Open(start, last); s != nil || !full || err != nil || len(c.sessions) > 0 {
@@ -130,7 +130,7 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
-// An answer to a fetch that another one has overtaken changes nothing.
+// The response to a superseded fetch does not change the session.
 func TestOvertakenFetch(t *testing.T) {
 	c := New(Options{})
 	s := mustOpen(t, c, start, 2)
@@ -163,16 +163,16 @@ func members(s *Session) (all []*Member) {
 	return all
 }
 
-// modelled is what a session should be, in the simplest way.
+// sessionModel is a simple reference model of a session.
 type modelled struct {
 	epoch int32
 	order []Place
 	asked map[Place]Ask
-	told  map[Place]string // what was told last; missing: nothing that counts
+	told  map[Place]string // last reported state; no entry if it must be reported again
 }
 
-// TestAgainstModel drives random histories of one client against the model: which partitions are there, in which order, what
-// is asked of them, which are told.
+// TestAgainstModel compares random histories of one client with the model: the partitions, their order, their
+// parameters, and which ones are reported.
 func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 7))
@@ -248,7 +248,7 @@ func randomRequest(rng *rand.Rand, id, epoch int32) (r Request, asked map[Place]
 	return r, asked, forgotten
 }
 
-// take does what a request says.
+// take applies a request.
 func (m *modelled) take(epoch int32, asked map[Place]Ask, forgotten []Place) {
 	if epoch == InitialEpoch {
 		*m = modelled{asked: map[Place]Ask{}, told: map[Place]string{}}
@@ -269,7 +269,7 @@ func (m *modelled) take(epoch int32, asked map[Place]Ask, forgotten []Place) {
 	}
 }
 
-// shown sorts, as the order in which new partitions come is the request's, which the model does not keep.
+// shown formats the model in sorted order, because the model does not track the request order of new partitions.
 func (m *modelled) shown() string {
 	var all []string
 	for _, p := range m.order {
@@ -288,7 +288,8 @@ func shown(members []*Member) string {
 	return strings.Join(all, " ")
 }
 
-// answer tells random states and compares what is included; those with records must end up last, in their order.
+// respond reports random states and compares the included partitions. Those with records must move to the end, in
+// order.
 func (m *modelled) answer(t *testing.T, rng *rand.Rand, s *Session, epoch int32, full bool) {
 	t.Helper()
 	var last []*Member

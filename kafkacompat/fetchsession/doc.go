@@ -1,17 +1,18 @@
-// Package fetchsession keeps what Kafka consumers have said of the partitions that they fetch, so that they need not say it
-// again and are told only what has changed (KIP-227). It owns the sessions and nothing else: it reads no log, no clock and no
-// socket, and knows partitions by the names that clients use.
+// Package fetchsession implements incremental fetch sessions (KIP-227). A session remembers a consumer's partitions, so
+// that requests and responses carry only changes. The package has no access to logs, clocks or sockets, and identifies
+// partitions by the names or ids that clients use.
 //
-// A session begins with a full fetch, whose answer names it. From then on a fetch lists what changes: partitions that come,
-// go, or move to another offset. Each fetch of a session has an epoch, one above the one before; what has another is from a
-// client that has missed an answer, and starts anew.
+// A session starts with a full fetch, whose response carries the session id. Later fetches list only partitions that
+// are added, removed or moved to another offset. Each fetch has the next epoch of the session; any other epoch means
+// that the client has missed a response and must start a new session.
 //
-//	s, full, err := cache.Open(now, request)      // nil, full, nil: an answer without a session
-//	for m := range s.Members() { read(m) }        // in the order in which they are to be read
-//	told := s.Tell(epoch)                         // before the answer is written
-//	for ... { if told.Include(m, state) { write(m) } }
-//	told.End()
+//	s, epoch, full, err := cache.Open(now, request) // s is nil for a sessionless fetch
+//	for m := range s.Members() { read(m) }          // in read order
+//	b := s.BeginResponse(epoch, full)               // before the response is written
+//	for ... { if b.Include(m, state) { write(m) } }
+//	b.End()
 //
-// Sessions are bounded in number and in partitions. For a new one, a session goes that has been silent for two minutes, or a
-// smaller one that is as old; if there is none, the client stays without (FetchSessionCache).
+// The number of sessions and of their partitions is limited. A new session evicts one that has been idle for two
+// minutes, or a smaller one that is at least that old. If there is none, the client gets no session
+// (FetchSessionCache).
 package fetchsession

@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// Topic is how a client names a topic: by name, or from Fetch version 13 on by id.
+// Topic identifies a topic by name or, since Fetch version 13, by id.
 type Topic struct {
 	Name string
 	ID   [16]byte
 }
 
-// Ask is what a client says of a partition.
+// Params are a client's fetch parameters for one partition.
 type Ask struct {
 	Offset    int64
 	MaxBytes  int32
-	Epoch     int32 // of the leader, as the client knows it
-	LastEpoch int32 // of the last batch that it has
+	Epoch     int32 // the client's current leader epoch
+	LastEpoch int32 // epoch of the client's last fetched batch
 }
 
-// State is what an answer says of a partition besides its records.
+// State is a partition's state in a response, apart from its records.
 type State struct {
 	High, Start int64 // high watermark, log start offset
-	Records     bool  // there are some
-	Must        bool  // something else makes the client need it: an error, a divergence
-	Error       int16 // the error's code; 0 = none
+	Records     bool  // the response has records
+	Must        bool  // must be included for another reason, such as an error or a divergence
+	Error       int16 // error code; 0 if none
 }
 
 // Member is a partition of a session.
@@ -34,33 +34,33 @@ type Member struct {
 	Topic  *MemberTopic
 	Number int32
 	Ask    Ask   // guarded by the session's mu
-	Error  int16 // the code that the client was told and has not asked about again; guarded by the session's mu
+	Error  int16 // the last error code reported, until the client requests the partition again; guarded by the session's mu
 
-	told       bool // high and start were told
+	told       bool // high and start have been reported
 	high       int64
 	start      int64
-	prev, next *Member // in the session's order; nil for one that was removed
+	prev, next *Member // links in session order; nil after removal
 }
 
 // MemberTopic is a topic with partitions in a session.
 type MemberTopic struct {
 	Topic
-	Known string // for the caller, who may note here what the topic's id stands for; guarded by the session's mu
+	Known string // the caller may record here the name that the topic id resolved to; guarded by the session's mu
 	parts map[int32]*Member
 }
 
 // Session is one client's set of partitions.
 type Session struct {
 	id   int32
-	byID bool // its topics are named by id
+	byID bool // topics are identified by id
 	born time.Time
 	used time.Time // guarded by cache.mu
-	size int       // partitions; guarded by cache.mu, which may lag behind during a fetch
+	size int       // partition count, which may lag during a fetch; guarded by cache.mu
 
-	mu     sync.Mutex // guards what follows; taken after cache.mu or without it
-	epoch  int32      // that the next fetch must have
+	mu     sync.Mutex // guards the fields below; never acquire cache.mu while holding it
+	epoch  int32      // expected epoch of the next fetch
 	topics map[Topic]*MemberTopic
-	order  Member // ring; its next is the first member
+	order  Member // ring sentinel; order.next is the first member
 	count  int
 }
 
@@ -70,10 +70,10 @@ func newSession(id int32, byID bool, now time.Time) *Session {
 	return s
 }
 
-// ID names the session in answers; it is above zero.
+// ID returns the session id, which is positive.
 func (s *Session) ID() int32 { return s.id }
 
-// Epoch is the one that the next fetch must have.
+// Epoch returns the expected epoch of the next fetch.
 func (s *Session) Epoch() int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,11 +87,11 @@ func nextEpoch(epoch int32) int32 {
 	return epoch + 1
 }
 
-// add puts a partition in, or changes what is asked of it. The caller holds mu.
+// add adds a partition or updates its parameters. The caller holds mu.
 func (s *Session) add(t Topic, number int32, ask Ask) {
 	topic := s.topics[t]
 	if topic == nil {
-		t.Name = string([]byte(t.Name)) // the caller's lies in a frame
+		t.Name = string([]byte(t.Name)) // copy: the caller's string points into a request frame
 		topic = &MemberTopic{Topic: t, parts: map[int32]*Member{}}
 		s.topics[t] = topic
 	}
@@ -105,7 +105,7 @@ func (s *Session) add(t Topic, number int32, ask Ask) {
 	m.Ask, m.Error = ask, 0
 }
 
-// remove takes a partition out. The caller holds mu.
+// remove removes a partition. The caller holds mu.
 func (s *Session) remove(t Topic, number int32) {
 	topic := s.topics[t]
 	if topic == nil {
@@ -132,8 +132,8 @@ func (m *Member) unlink() {
 	m.prev, m.next = nil, nil
 }
 
-// Members are the partitions in the order in which they are to be read: those that had records go behind those that had
-// none, so that a small answer does not always have the same ones. The session is locked meanwhile.
+// Members yields the partitions in read order. Partitions that returned records move to the end, so that size-limited
+// responses do not starve the others. The session is locked during the iteration.
 func (s *Session) Members() iter.Seq[*Member] {
 	return func(yield func(*Member) bool) {
 		s.mu.Lock()
@@ -146,32 +146,32 @@ func (s *Session) Members() iter.Seq[*Member] {
 	}
 }
 
-// Len is the number of partitions.
+// Len returns the number of partitions.
 func (s *Session) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.count
 }
 
-// Telling is an answer being written. The session is locked until End.
+// ResponseBuilder selects the partitions of one response. The session is locked until End.
 type Telling struct {
 	s       *Session
 	full    bool
-	current bool // no later fetch has begun
+	current bool // no later fetch has started
 }
 
-// Tell begins the answer to the fetch after which epoch was due: what Session.Epoch said when it began. full says that all
-// partitions are answered.
+// BeginResponse starts the response to a fetch. epoch is the value that Cache.Open returned for it. With full, the
+// response includes all partitions.
 func (s *Session) Tell(epoch int32, full bool) Telling {
 	s.mu.Lock()
 	return Telling{s, full, s.epoch == epoch}
 }
 
-// Include says whether the answer has to have the partition, and notes that it was told. Partitions that fail are always told,
-// and once more when they no longer fail. (CachedPartition.maybeUpdateResponseData)
+// Include reports whether the response must include the partition, and records the reported state. A failing partition
+// is always included, and once more after its error clears (CachedPartition.maybeUpdateResponseData).
 func (t Telling) Include(m *Member, state State) bool {
 	include := t.full || state.Records || state.Must || !m.told || m.high != state.High || m.start != state.Start
-	if !t.current || m.next == nil { // a later fetch, or the same one sent twice: its own answer counts
+	if !t.current || m.next == nil { // superseded by a later fetch or a retry, whose response updates the session
 		return include
 	}
 	m.Error = state.Error

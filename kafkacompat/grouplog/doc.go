@@ -1,9 +1,10 @@
-// Package grouplog shows what a shard keeps for its groups as records of Kafka's topic __consumer_offsets, for monitors that read that topic.
+// Package grouplog presents a shard's group state as records of Kafka's __consumer_offsets topic, for monitoring tools
+// that read it.
 //
 //	log := grouplog.New(store, topicName)
 //	records := log.Read(from, maxBytes)
 //
-// No such records are stored: they are made when they are read, of committed offsets and of the groups' own records. The topic reads like a
-// compacted one. Of changes that the shard still remembers every one is there, deletions as tombstones; of older ones only the newest of each
-// key. docs/decisions/offsets-topic.md says how its offsets stay valid.
+// The records are not stored: they are generated on read from committed offsets and group records. The topic behaves
+// like a compacted one. Every change in the shard's recent history appears, with deletions as tombstones; for older
+// changes only the latest per key does. docs/decisions/offsets-topic.md explains how its offsets stay valid.
 package grouplog

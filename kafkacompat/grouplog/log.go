@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Source is a shard that keeps groups; a rocketcore.Store is one.
+// Source is a shard that stores groups. rocketcore.Store implements it.
 type Source interface {
 	GroupChanges(from int64, most int) (changes []rocketcore.GroupChange, since int64)
 	Groups() []string
@@ -23,29 +23,29 @@ type Record struct {
 	Key, Value []byte
 }
 
-// recordBytes is what a record takes besides key and value, with the header of a batch of its own.
+// recordBytes is a record's overhead beyond key and value, including its own batch header.
 const recordBytes = 80
 
-// Log is the part of the topic that one shard has. It is safe for concurrent use.
+// Log is one shard's partition of the topic. It is safe for concurrent use.
 type Log struct {
 	source Source
 	writer writer
 
 	mu      sync.Mutex
-	settled []*settled // the latest parts of the past that somebody has read
-	next    int64      // changes below this number were looked at for the end
+	settled []*settled // the most recently rebuilt ranges of old changes
+	next    int64      // End has scanned all changes below this number
 	last    rocketcore.GroupChange
 }
 
-// New shows the groups of a shard. Topic names a topic as Kafka's clients know it; false if there is none with this id.
+// New returns the log of a shard's groups. topic returns the Kafka name for a topic id, or false if the id is unknown.
 func New(source Source, topic func(message.TopicID) (string, bool)) *Log {
 	return &Log{source: source, writer: writer{topic: topic, names: map[message.TopicID]string{}}, next: -1}
 }
 
-// changesAtOnce is how many changes are taken from the shard at a time.
+// changesPerRead is the number of changes read from the shard at a time.
 const changesAtOnce = 1024
 
-// Read returns records from an offset on, in order: as many as fit into maxBytes, and at least one if there is any.
+// Read returns records in order, starting at from: as many as fit in maxBytes, and at least one if there is any.
 func (l *Log) Read(from int64, maxBytes int) (records []Record) {
 	left := maxBytes
 	for {
@@ -71,17 +71,17 @@ func (l *Log) Read(from int64, maxBytes int) (records []Record) {
 	}
 }
 
-// End is the offset behind the last record. Every change below the number seen was looked at for it: not each is a record, and who waits for news
-// need not hear of these.
+// End returns the offset after the last record. All changes numbered below seen have been scanned. Not every change
+// yields a record, so a waiting reader should watch from seen.
 func (l *Log) End() (end, seen int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.last.Number > 0 && !l.writer.shows(&l.last) {
-		l.next = -1 // its topic is gone
+		l.next = -1 // its topic was deleted
 	}
 	for {
 		changes, since := l.source.GroupChanges(max(l.next, 0), changesAtOnce)
-		if l.next < rocketcore.FirstNumber(since) { // some were forgotten before they were looked at
+		if l.next < rocketcore.FirstNumber(since) { // some changes left the history before they were scanned
 			l.last = l.newest(since)
 			l.next = rocketcore.FirstNumber(since)
 		}
@@ -101,7 +101,7 @@ func (l *Log) End() (end, seen int64) {
 	return end, l.next
 }
 
-// Last returns the last record; false if there is none.
+// Last returns the last record, or false if there is none.
 func (l *Log) Last() (Record, bool) {
 	if end, _ := l.End(); end == 0 {
 		return Record{}, false
@@ -111,7 +111,7 @@ func (l *Log) Last() (Record, bool) {
 	return l.writer.record(&l.last)
 }
 
-// Since returns the first record that is not older than a time in ms; false if there is none.
+// Since returns the first record at or after a time in ms, or false if there is none.
 func (l *Log) Since(ms int64) (Record, bool) {
 	found := l.Read(rocketcore.FirstNumber(ms), 0)
 	if len(found) == 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// shard is a store that can be opened again, with its log.
+// shard is a store that can be reopened, with its group log.
 type shard struct {
 	t      *testing.T
 	cfg    rocketcore.Config
@@ -64,13 +64,13 @@ func at(topic byte, number int32, offset int) rocketcore.CommittedOffset {
 	return rocketcore.CommittedOffset{Queue: message.Queue{Topic: message.TopicID{topic}, Number: number}, Offset: message.Offset(offset), LeaderEpoch: -1, Rewind: true}
 }
 
-// reader is a monitor: it knows what it has read, and goes on from there.
+// reader is a monitoring consumer that tracks its position and the values it has seen.
 type reader struct {
 	next int64
 	seen map[string]string
 }
 
-// read reads to the end and returns what came, as "group/topic/partition=offset", or -1 for a tombstone.
+// read reads to the end and returns the new records as "group/topic/partition=offset", with -1 for a tombstone.
 func (r *reader) read(t *testing.T, l *Log) (news []string) {
 	t.Helper()
 	end, seen := l.End()
@@ -114,7 +114,8 @@ func decode(t *testing.T, r Record) (key, value string) {
 	return key, fmt.Sprint(v.Offset)
 }
 
-// TestEachChangeComesOnce: who reads on gets each commit and each deletion, in order, and who comes later as well, as long as they are remembered.
+// TestEachChangeAppearsOnce: a tailing reader gets every commit and deletion in order. So does a later reader, while
+// the changes are in the shard's history.
 func TestEachChangeComesOnce(t *testing.T) {
 	s := openShard(t)
 	follower, want := reader{seen: map[string]string{}}, []string{}
@@ -137,7 +138,7 @@ func TestEachChangeComesOnce(t *testing.T) {
 	}
 }
 
-// TestOffsetsOutliveARestart: a reader goes on where it was, and one that begins finds the newest value of each key.
+// TestOffsetsOutliveARestart: a reader resumes at its position, and a new reader gets the latest value of each key.
 func TestOffsetsOutliveARestart(t *testing.T) {
 	s := openShard(t)
 	follower := reader{seen: map[string]string{}}
@@ -146,7 +147,7 @@ func TestOffsetsOutliveARestart(t *testing.T) {
 		s.commit("gone", at(1, 0, n))
 	}
 	follower.read(t, s.log)
-	s.must(s.store.DeleteOffsets(t.Context(), "gone", nil)) // the last change of all: nothing may be left of it
+	s.must(s.store.DeleteOffsets(t.Context(), "gone", nil)) // the last change is a deletion, which may leave no trace
 	follower.read(t, s.log)
 	for range 2 {
 		s.restart()
@@ -164,8 +165,8 @@ func TestOffsetsOutliveARestart(t *testing.T) {
 	}
 }
 
-// TestNothingIsMissedWhenMuchWasForgotten: readers that go on now and then, and more changes than the shard remembers. All know the newest value of
-// each key when they have read to the end; only of deletions may they not have heard.
+// TestReadersConvergeAfterHistoryOverflow: readers poll occasionally while there are more changes than the shard's
+// history holds. At the end, each has the latest value of every key; only deletions may be missed.
 func TestNothingIsMissedWhenMuchWasForgotten(t *testing.T) {
 	s, rng := openShard(t), rand.New(rand.NewPCG(1, 2))
 	newest, deleted := map[string]string{}, map[string]bool{}
@@ -213,8 +214,9 @@ func TestNothingIsMissedWhenMuchWasForgotten(t *testing.T) {
 	}
 }
 
-// TestEachCommitKeepsItsOffset: readers stop amid what was committed at once, and go on from there, while the shard forgets and is opened again. A
-// commit has the same offset whenever it is read, and who has read to the end knows the newest of each key.
+// TestEachCommitKeepsItsOffset: readers pause in the middle of a multi-offset commit, while the shard trims its history
+// and is reopened. A commit has the same offset on every read, and a reader at the end has the latest value of each
+// key.
 func TestEachCommitKeepsItsOffset(t *testing.T) {
 	s, rng := openShard(t), rand.New(rand.NewPCG(3, 4))
 	s.cfg.Options.Log.CheckpointBytes = 64 << 10
@@ -262,7 +264,8 @@ func TestEachCommitKeepsItsOffset(t *testing.T) {
 	}
 }
 
-// TestTopicsThatAreGone: an offset in one has no name that a record could have, and its deletion has the one that readers know.
+// TestDeletedTopics: an offset of a deleted topic yields no record, and its tombstone has the name that readers already
+// know.
 func TestTopicsThatAreGone(t *testing.T) {
 	s := openShard(t)
 	follower := reader{seen: map[string]string{}}

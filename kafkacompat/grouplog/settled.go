@@ -11,25 +11,27 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// RecordPrefix is what the keys of groups' records begin with, in the shard.
+// RecordPrefix is the key prefix of group records in a shard's state.
 const RecordPrefix = "kafka.group/"
 
-// settled is a part of the past: what the state says of changes that the shard remembers no more, in order of their times. What has changed
-// again since it was made comes once more, with a higher number, as long as the shard remembers that.
+// rebuiltRange is a range of old changes that have left the shard's history, rebuilt from the current state and ordered
+// by time. A key that changes after the rebuild appears again with a higher number, as long as that change is in the
+// history.
 type settled struct {
-	since    int64 // what the shard remembered when it was made
-	from, to int64 // it has all numbers from one to below the other
+	since    int64 // start of the shard's history when the range was built
+	from, to int64 // covers the change numbers in [from, to)
 	changes  []rocketcore.GroupChange
 }
 
 const (
-	// settledAtOnce is how many changes a part has, or more if that many have one time. To make one, the whole state is looked through.
+	// changesPerRange is the size of a range, which is exceeded only to keep changes of the same time together.
+	// Building a range scans the whole state.
 	settledAtOnce = 16 << 10
-	// keptSettled is how many parts are kept for others who read the same.
+	// cachedRanges is the number of ranges cached for other readers.
 	keptSettled = 2
 )
 
-// past returns changes from a number on that lie before a log time; none if there are none.
+// past returns changes numbered from or higher that precede the log time since.
 func (l *Log) past(from, since int64) []rocketcore.GroupChange {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,7 +53,7 @@ func (l *Log) past(from, since int64) []rocketcore.GroupChange {
 	return nil
 }
 
-// settle makes the part that begins with a number.
+// rebuild builds the range that starts at change number from.
 func (l *Log) settle(from, since int64) *settled {
 	part := &settled{since: since, from: from, to: rocketcore.FirstNumber(since)}
 	first, last := msOf(from), since-1
@@ -76,13 +78,13 @@ func (l *Log) settle(from, since int64) *settled {
 	})
 	number := int64(0)
 	for i := range part.changes {
-		number = max(number+1, part.changes[i].Number) // those that an earlier release has stored have the first of their time
+		number = max(number+1, part.changes[i].Number) // changes stored by builds before 0.1.0 all carry the first number of their millisecond
 		part.changes[i].Number = number
 	}
 	return part
 }
 
-// newest is the last change before a log time.
+// newest returns the last change before a log time.
 func (l *Log) newest(since int64) (newest rocketcore.GroupChange) {
 	latest := int64(math.MinInt64)
 	l.each(since, func(c *rocketcore.GroupChange) { latest = max(latest, c.Time) })
@@ -90,13 +92,13 @@ func (l *Log) newest(since int64) (newest rocketcore.GroupChange) {
 		return newest
 	}
 	changes := l.settle(rocketcore.FirstNumber(latest), since).changes
-	if len(changes) == 0 { // it has changed again at this moment
+	if len(changes) == 0 { // the key changed again concurrently
 		return newest
 	}
 	return changes[len(changes)-1]
 }
 
-// each shows what the state has of changes before a log time, in no order.
+// each visits, in no order, the changes before a log time that the current state reflects.
 func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
 	for _, name := range l.source.Groups() {
 		for _, o := range l.source.GroupOffsets(name) {
@@ -107,14 +109,14 @@ func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
 		}
 	}
 	later := l.recorded()
-	_ = l.source.States(RecordPrefix, func(key string, value []byte) error { // visit has no error
+	_ = l.source.States(RecordPrefix, func(key string, value []byte) error { // the callback never fails
 		c := rocketcore.GroupChange{Number: l.source.StateNumber(key), Record: key, Value: value}
 		r, err := group.ReadRecord(value)
 		if err != nil || later[key] || !l.writer.shows(&c) {
 			return nil
 		}
 		if c.Time = msOf(c.Number); c.Number == 0 {
-			c.Time = min(r.Since, since-1) // the coordinator's clock is another one than the log's
+			c.Time = min(r.Since, since-1) // the coordinator's clock differs from log time
 			c.Number = rocketcore.FirstNumber(c.Time)
 		}
 		if c.Time < since {
@@ -124,7 +126,7 @@ func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
 	})
 }
 
-// recorded are the keys of records of which the shard remembers changes.
+// recorded returns the keys of group records that have changes in the shard's history.
 func (l *Log) recorded() map[string]bool {
 	keys := map[string]bool{}
 	changes, _ := l.source.GroupChanges(0, math.MaxInt)
@@ -136,5 +138,5 @@ func (l *Log) recorded() map[string]bool {
 	return keys
 }
 
-// msOf is the time to which a number belongs.
+// msOf returns the log time in ms of a change number.
 func msOf(number int64) int64 { return number / rocketcore.FirstNumber(1) }

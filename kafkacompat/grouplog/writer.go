@@ -13,24 +13,24 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Versions that Apache Kafka 4 writes (GroupCoordinatorRecordHelpers).
+// The record versions that Apache Kafka 4 writes (GroupCoordinatorRecordHelpers).
 const (
 	offsetKeyVersion    = 1
 	offsetValueVersion  = 3
-	expiringVersion     = 1 // of an offset that its client wants kept until a time
+	expiringVersion     = 1 // for offsets with a client-supplied expiry time
 	metadataKeyVersion  = 2
 	metadataValueVerson = 3
 )
 
-// writer makes records of changes.
+// writer converts changes to records.
 type writer struct {
 	topic func(message.TopicID) (string, bool)
 
 	mu    sync.Mutex
-	names map[message.TopicID]string // of topics that records have named: tombstones outlive them
+	names map[message.TopicID]string // names of topics seen in records, kept for tombstones after the topic is deleted
 }
 
-// maxNames bounds the names that are remembered.
+// maxNames limits the cached topic names.
 const maxNames = 1 << 16
 
 func (w *writer) nameOf(id message.TopicID) (string, bool) {
@@ -47,8 +47,8 @@ func (w *writer) nameOf(id message.TopicID) (string, bool) {
 	return name, true
 }
 
-// shows says whether a change is a record. An offset needs a topic with a name, and a group whose members wait for their partitions is shown when they have
-// them, as Kafka does.
+// shows reports whether a change yields a record. An offset needs a topic with a name. A group in CompletingRebalance
+// appears only once its members have their assignments, as in Kafka.
 func (w *writer) shows(c *rocketcore.GroupChange) bool {
 	if c.Record == "" {
 		if c.Gone {
@@ -94,7 +94,7 @@ func offsetValue(o *rocketcore.CommittedOffset) []byte {
 	return v.AppendTo(nil)
 }
 
-// short cuts what these records have no room for.
+// short truncates a string to the length limit of the record format.
 func short(s string) string {
 	s = text.Decode(s)
 	if len(s) > math.MaxInt16 {
@@ -103,9 +103,10 @@ func short(s string) string {
 	return s
 }
 
-// metadataValue is nil for a group of the consumer protocol (KIP-848): none of the classic one is there any more.
+// metadataValue encodes a classic group. It returns nil, a tombstone, for a consumer protocol group (KIP-848), which
+// replaces any classic group of that name.
 func metadataValue(record []byte) []byte {
-	r, _ := group.ReadRecord(record) // it was read before
+	r, _ := group.ReadRecord(record) // shows has already decoded it
 	if r.Consumer {
 		return nil
 	}

@@ -1,9 +1,9 @@
-// Package sharesession remembers which partitions the members of share groups fetch (KIP-932), so that a request names only what has changed, and
-// which request of a member is the next one.
+// Package sharesession implements share sessions (KIP-932). A session holds the partitions that a share group member
+// fetches, so that requests list only changes, and the epoch of the member's next request.
 //
-// A session belongs to a member of a group on one node, and to the connection by which it was opened:
+// A session belongs to one member on one node, and to the connection that opened it:
 //
 //	partitions, err := sessions.Fetch(&sharesession.Request{Key: key, Epoch: 0, Add: partitions, …})
 //
-// It knows no records: what a member was lent is state of the partition's shard.
+// Sessions do not track records: leases are state of the partition's shard.
 package sharesession

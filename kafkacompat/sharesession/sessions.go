@@ -12,50 +12,51 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Errors of requests.
+// Session errors.
 var (
-	// ErrNotFound says that the member has no session here: it opens one.
-	ErrNotFound = errors.New("the member has no share session on this node")
-	// ErrEpoch says that this is not the session's next request: the member opens a new one.
-	ErrEpoch = errors.New("the epoch is not the next one of the share session")
-	// ErrAcknowledges says that a request opens a session and acknowledges records, of which its member can't have any.
-	ErrAcknowledges = errors.New("a request that opens a share session can't acknowledge records")
-	// ErrTooLarge says that a session would have more than maxPartitions.
-	ErrTooLarge = fmt.Errorf("a share session can have %d partitions at most", maxPartitions)
-	// ErrFull says that there are as many sessions as there may be.
-	ErrFull = errors.New("the node has as many share sessions as it may (group.share.max.share.sessions)")
+	// ErrNotFound means that the member has no session on this node and must open one.
+	ErrNotFound = errors.New("share session not found")
+	// ErrEpoch means that the request is out of sequence. The member must open a new session.
+	ErrEpoch = errors.New("invalid share session epoch")
+	// ErrAcknowledges means that a request opens a session and acknowledges records, which its member cannot hold yet.
+	ErrAcknowledges = errors.New("a request that opens a share session cannot acknowledge records")
+	// ErrTooLarge means that a session would exceed maxPartitions.
+	ErrTooLarge = fmt.Errorf("share session exceeds the limit of %d partitions", maxPartitions)
+	// ErrFull means that the node has reached its session limit.
+	ErrFull = errors.New("share session limit reached (group.share.max.share.sessions)")
 )
 
-// Epochs with a meaning; others count the requests of a session.
+// Epochs with a special meaning. Other epochs number the requests of a session.
 const (
-	First = 0  // opens a session, in place of one that the member has
-	Last  = -1 // closes it
+	First = 0  // opens a session, replacing the member's existing one
+	Last  = -1 // closes the session
 )
 
-// maxPartitions bounds what a member can make a node remember, request by request.
+// maxPartitions limits the partitions that a member can accumulate in a session.
 const maxPartitions = 100_000
 
-// Key names a session.
+// Key identifies a session.
 type Key struct{ Group, Member string }
 
-// Request is what a member's request says of its session.
+// Request holds the session fields of a member's request.
 type Request struct {
 	Key
 	Epoch        int32
 	Add, Forget  []message.Queue
 	Acknowledges bool
-	// Conn is the connection by which the request came. Lost is called when it ends and the session that the request has opened is still there.
+	// Conn is the context of the request's connection. Lost is called if it ends while the session that this request
+	// opened still exists.
 	Conn context.Context
 	Lost func(opened uint64)
 }
 
 // session is owned by its Sessions.
 type session struct {
-	epoch      int32           // of the next request
-	partitions []message.Queue // in the order in which they came
+	epoch      int32           // expected epoch of the next request
+	partitions []message.Queue // in insertion order
 	has        map[message.Queue]bool
 	opened     uint64
-	stop       func() bool // the waiting for the end of its connection
+	stop       func() bool // cancels the watch on the connection
 }
 
 func (s *session) add(partitions []message.Queue) {
@@ -77,28 +78,28 @@ func (s *session) forget(partitions []message.Queue) {
 	s.partitions = slices.DeleteFunc(s.partitions, func(q message.Queue) bool { return !s.has[q] })
 }
 
-// Sessions are those of a node. They are safe for concurrent use.
+// Sessions holds a node's share sessions. It is safe for concurrent use.
 type Sessions struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	most   int
 	all    map[Key]*session
 	opened uint64
 	count  metrics.Gauge
 }
 
-// New returns a node's sessions: at most so many.
+// New returns an empty set of at most limit sessions.
 func New(most int, r *metrics.Registry) *Sessions {
-	return &Sessions{most: most, all: map[Key]*session{}, count: r.Gauge("duolog_kafka_share_sessions", "Members of share groups that fetch from this node.")}
+	return &Sessions{most: most, all: map[Key]*session{}, count: r.Gauge("duolog_kafka_share_sessions", "Active share sessions: share group members that fetch from this node.")}
 }
 
-// SetMost changes how many there may be. Those that are there stay.
+// SetLimit changes the session limit. Existing sessions are kept.
 func (s *Sessions) SetMost(most int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.most = most
 }
 
-// Fetch takes in a request that fetches, and returns the partitions of the session in order.
+// Fetch applies a ShareFetch request and returns the session's partitions in order.
 func (s *Sessions) Fetch(r *Request) ([]message.Queue, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +149,7 @@ func (s *Sessions) delete(k Key) {
 	}
 }
 
-// Acknowledge takes in a request that only acknowledges.
+// Acknowledge applies a ShareAcknowledge request.
 func (s *Sessions) Acknowledge(k Key, epoch int32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +175,8 @@ func (s *session) next() {
 	s.epoch++
 }
 
-// Close ends a member's session, and returns its partitions. With a number, it ends only the one that has it.
+// Close closes a member's session and returns its partitions. If opened is not 0, it closes the session only if it has
+// that number.
 func (s *Sessions) Close(k Key, opened uint64) []message.Queue {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,15 +17,15 @@ var (
 	second = message.Queue{Topic: message.TopicID{1}, Number: 1}
 )
 
-// TestRequests tries each kind of request on a member without a session, and on one whose next request has the epoch 2. The answers are those of
-// SharePartitionManager of Apache Kafka 4.3.
+// TestRequests tries each kind of request on a member without a session, and on one whose next epoch is 2. The expected
+// results are those of SharePartitionManager in Apache Kafka 4.3.
 func TestRequests(t *testing.T) {
 	for _, c := range []struct {
 		name                 string
 		epoch                int32
 		acknowledges         bool
-		fetchNew, fetch      error // of a ShareFetch without a session, and with one
-		acknowledgeNew, have error // of a ShareAcknowledge
+		fetchNew, fetch      error // ShareFetch result without and with a session
+		acknowledgeNew, have error // ShareAcknowledge result without and with a session
 	}{
 		{name: "opens", epoch: 0, acknowledgeNew: sharesession.ErrEpoch, have: sharesession.ErrEpoch},
 		{
@@ -61,7 +61,7 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// sessions returns those of a node where the member has made two requests, or none.
+// sessions returns a node's sessions after the member has sent two requests, or none.
 func sessions(t *testing.T, has bool) *sharesession.Sessions {
 	s := sharesession.New(1, nil)
 	for epoch := range int32(2) {
@@ -108,12 +108,12 @@ func TestFull(t *testing.T) {
 	if _, err := s.Fetch(other); !errors.Is(err, sharesession.ErrFull) {
 		t.Errorf("the second of one: %v", err)
 	}
-	fetch(t, s, &sharesession.Request{Key: member}) // in place of its own
+	fetch(t, s, &sharesession.Request{Key: member}) // replaces its own session
 	s.SetMost(2)
 	fetch(t, s, other)
 }
 
-// TestLost ends the connection of a session that has been opened anew by another: only its own end counts.
+// TestLost: after a session is reopened on another connection, only the loss of the new connection counts.
 func TestLost(t *testing.T) {
 	s := sharesession.New(1, nil)
 	lost := make(chan uint64, 2)
