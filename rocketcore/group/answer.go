@@ -2,12 +2,12 @@ package group
 
 import "context"
 
-// Answer is the answer to a request, now or later. It comes once.
+// Future is the eventual result of a request. It is delivered once.
 type Answer[T any] struct{ c chan T }
 
 func newAnswer[T any]() Answer[T] { return Answer[T]{make(chan T, 1)} }
 
-// Wait returns the answer; false if ctx ended or quit was closed before it came. A nil quit is never closed.
+// Wait returns the result, or false if ctx is done or quit is closed first. quit may be nil.
 func (a Answer[T]) Wait(ctx context.Context, quit <-chan struct{}) (v T, ok bool) {
 	select {
 	case v := <-a.c:
@@ -23,7 +23,7 @@ func (a Answer[T]) Wait(ctx context.Context, quit <-chan struct{}) (v T, ok bool
 	return v, false
 }
 
-// waiting is a call whose answer has not been given.
+// pendingCall is a call that has no result yet.
 type waiting struct {
 	answer func(body any)
 	fail   func(error)

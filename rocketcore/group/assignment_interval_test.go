@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// interviewed is a machine with one group, whose members are asked what they heard.
+// heartbeatHarness is a machine with one group, for checking heartbeat results.
 type interviewed struct {
 	t      *testing.T
 	m      *Machine
@@ -24,8 +24,8 @@ func newInterviewed(t *testing.T) *interviewed {
 	return &interviewed{t, New(Options{}.WithDefaults()), epoch, topics}
 }
 
-// beat sends a heartbeat of a member of the consumer protocol, and writes what it hears: its epoch, its partitions or "-" if they are as before, and
-// when it shall be back.
+// beat sends a consumer protocol heartbeat and formats the result: the member's epoch, its partitions or "-" if
+// unchanged, and the heartbeat interval.
 func (i *interviewed) beat(member string, epoch int32, topics []string, owns ...int32) string {
 	i.t.Helper()
 	h := &ConsumerHeartbeat{
@@ -49,9 +49,10 @@ func (i *interviewed) beat(member string, epoch int32, topics []string, owns ...
 	return fmt.Sprintf("%d: %s, %v", heard.Epoch, has, heard.Interval)
 }
 
-// TestAssignmentInterval: partitions stay as they were shared out for a second, whoever comes or reads something else, and the first heartbeat after
-// that shares them out anew (KIP-1263). So a client that changes its mind again and again is not told to give up in between what it will read. The
-// epochs and partitions are those of Apache Kafka 4.3.1, which lets members wait for their usual heartbeats.
+// TestAssignmentInterval: the target assignment stays fixed for a second despite membership or subscription changes,
+// and the next heartbeat recomputes it (KIP-1263). A client that keeps changing its subscription thus avoids needless
+// revocations. The epochs and partitions are those of Apache Kafka 4.3.1, which does not shorten the heartbeat
+// interval.
 func TestAssignmentInterval(t *testing.T) {
 	i := newInterviewed(t)
 	orders, both := []string{"orders"}, []string{"orders", "bills"}
@@ -66,7 +67,7 @@ func TestAssignmentInterval(t *testing.T) {
 		{0, "a", 0, orders, nil, "1: 1/0 1/1 1/2 1/3 , 5s"},
 		{300 * time.Millisecond, "b", 0, orders, nil, "1: , 700ms"},
 		{100 * time.Millisecond, "a", 1, nil, nil, "1: -, 600ms"},
-		{600 * time.Millisecond, "a", 1, nil, nil, "1: 1/0 1/1 , 5s"}, // gives up two
+		{600 * time.Millisecond, "a", 1, nil, nil, "1: 1/0 1/1 , 5s"}, // must revoke two partitions
 		{0, "b", 1, nil, nil, "2: -, 200ms"},
 		{100 * time.Millisecond, "a", 1, nil, []int32{0, 1}, "2: -, 5s"},
 		{100 * time.Millisecond, "b", 2, nil, nil, "2: 1/2 1/3 , 5s"},
@@ -86,7 +87,7 @@ func TestAssignmentInterval(t *testing.T) {
 	}
 }
 
-// TestClassicMembersAwaitAssignments: a member of the classic protocol is told to join again only when that brings it a new assignment.
+// TestClassicMembersAwaitAssignments: a classic member is made to rejoin only when that gives it a new assignment.
 func TestClassicMembersAwaitAssignments(t *testing.T) {
 	i := newInterviewed(t)
 	i.beat("a", 0, []string{"orders"})

@@ -9,63 +9,64 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// RocketMQ's consumers divide the queues of a group among themselves, all by the same rule. All that they need of a coordinator is that every
-// one of them knows the same members. Clients tell each node that they are connected to who they are; every node lists its clients, the
-// coordinator gathers these lists into one, and all nodes follow that one. Producers are listed, too: any node may have to ask one about a
-// transaction.
+// RocketMQ consumers assign a group's queues on the client side, all by the same rule, so they only need to agree on
+// the member list. Clients register with each node that they are connected to. Every node lists its clients, the
+// coordinator merges these lists, and all nodes follow the merged list. Producers are listed too, because any node may
+// need to send one a transaction status check.
 
-// ClientKey names a client's connection to a node.
+// ClientKey identifies a client's connection to a node.
 type ClientKey struct {
 	Node    int32 `json:"node"`
 	Session int64 `json:"session"`
 }
 
-// Client is a RocketMQ client by one of its connections, with its part in the groups of one coordinator.
+// Client is one connection of a RocketMQ client, with its memberships in one coordinator's groups.
 type Client struct {
 	ClientKey
-	ID       string     `json:"id,omitempty"`       // what the client calls itself
-	Host     string     `json:"host,omitempty"`     // its address, without the port
-	Listener string     `json:"listener,omitempty"` // by which it came in
+	ID       string     `json:"id,omitempty"`       // the client id
+	Host     string     `json:"host,omitempty"`     // the client's address, without the port
+	Listener string     `json:"listener,omitempty"` // the listener that it connected to
 	Consumes []Consumes `json:"consumes,omitempty"`
-	// Details are all that nodes tell each other of the client. Without any it has no part in these groups, or none any more.
+	// Details is the full client description that nodes exchange. If it is empty, the client is not, or is no longer, a
+	// member of these groups.
 	Details json.RawMessage `json:"details,omitempty"`
 }
 
-// Consumes is a client's part in a consumer group.
+// Consumes is a client's membership in a consumer group.
 type Consumes struct {
 	Group   string   `json:"group"`
-	Topics  []string `json:"topics,omitempty"`  // that it shares with the other members
-	FromEnd bool     `json:"fromEnd,omitempty"` // where nothing is committed it begins at the end, unless the queue still has its first message
+	Topics  []string `json:"topics,omitempty"`  // topics whose queues it shares with the other members
+	FromEnd bool     `json:"fromEnd,omitempty"` // without a committed offset it starts at the end, unless the queue still has its first message
 }
 
-// Place is how far somebody has come with a ClientList.
+// Cursor is a follower's position in a ClientList.
 type Place struct {
 	List   uint64 `json:"list"`
 	Change uint64 `json:"change"`
 }
 
-// Changes are what a ClientList has for somebody who has come to a place. Each client comes as it is now.
+// Changes are the updates of a ClientList after a cursor. Each client appears in its current state.
 type Changes struct {
-	Place   Place    `json:"place"`           // after them
-	Whole   bool     `json:"whole,omitempty"` // the list begins: clients that it does not name are gone
-	More    bool     `json:"more,omitempty"`  // there are more already
+	Place   Place    `json:"place"`           // position after these changes
+	Whole   bool     `json:"whole,omitempty"` // a full listing starts: clients that it omits are gone
+	More    bool     `json:"more,omitempty"`  // more changes are available
 	Clients []Client `json:"clients,omitempty"`
 }
 
-// ClientList is a list of clients that others follow. Its changes are numbered, so that a follower hears only what is new to it. It is for one
-// goroutine at a time.
+// ClientList is a list of clients that other nodes follow. Its changes are numbered, so that a follower receives only
+// new ones. It is not safe for concurrent use.
 type ClientList struct {
-	id      uint64 // another one when the list begins anew
+	id      uint64 // changes when the list is reset
 	last    uint64 // number of the last change
 	clients map[ClientKey]*listed
-	changes []change                         // by number; void if the client has changed again
-	gone    int                              // clients that are listed as gone
-	groups  map[string]map[ClientKey]*Client // those that consume, by group
+	changes []change                         // ordered by number; an entry is void if its client has changed again
+	gone    int                              // number of departed clients still listed
+	groups  map[string]map[ClientKey]*Client // consumers by group
 }
 
 type listed struct {
 	Client
-	number uint64 // of its last change
+	number uint64 // number of its last change
 }
 
 type change struct {
@@ -74,18 +75,18 @@ type change struct {
 }
 
 const (
-	// changesBytes is how much of clients is told at once; one client always is.
+	// changesBytes limits the size of one Changes, which always has at least one client.
 	changesBytes = 1 << 20
-	// maxGone bounds the clients that are remembered as gone, beyond the number of those that are there. With more the list begins anew.
+	// maxGone limits how far departed clients may outnumber live ones. Beyond it, the list is reset.
 	maxGone = 1000
 )
 
-// NewClientList returns an empty list. No other one may have had the id, which is above zero.
+// NewClientList returns an empty list. id must be positive and unique.
 func NewClientList(id uint64) *ClientList {
 	return &ClientList{id: id, clients: map[ClientKey]*listed{}, groups: map[string]map[ClientKey]*Client{}}
 }
 
-// Set lists a client as it is now, and says whether that changes anything.
+// Set records a client's current state and reports whether it changed.
 func (l *ClientList) Set(c Client) bool {
 	had := l.clients[c.ClientKey]
 	switch {
@@ -103,7 +104,7 @@ func (l *ClientList) Set(c Client) bool {
 	return true
 }
 
-// count adds a client to what is known of all, or takes it off.
+// count adds a client to the list's indexes, or removes it if sign is negative.
 func (l *ClientList) count(c *listed, sign int) {
 	if len(c.Details) == 0 {
 		l.gone += sign
@@ -124,10 +125,10 @@ func (l *ClientList) count(c *listed, sign int) {
 	}
 }
 
-// tidy forgets void changes, and clients that are gone if there are too many.
+// tidy drops void changes, and departed clients if there are too many.
 func (l *ClientList) tidy() {
 	if l.gone > maxGone+len(l.clients)-l.gone {
-		l.id++ // followers can't hear any more who is gone, so they hear who is there
+		l.id++ // followers can no longer learn the departures, so force a full listing
 		l.gone = 0
 		for key, c := range l.clients {
 			if len(c.Details) == 0 {
@@ -145,7 +146,7 @@ func (l *ClientList) void(c change) bool {
 	return now == nil || now.number != c.number
 }
 
-// After returns what has changed since a place; false if nothing has.
+// After returns the changes after a cursor, or false if there are none.
 func (l *ClientList) After(p Place) (Changes, bool) {
 	out := Changes{Whole: p.List != l.id, Place: Place{List: l.id, Change: l.last}}
 	if out.Whole {
@@ -171,16 +172,17 @@ func (l *ClientList) After(p Place) (Changes, bool) {
 	return out, out.Whole || len(out.Clients) > 0
 }
 
-// Consumer is a member of a group that shares its queues by itself.
+// Consumer is a RocketMQ group member, which assigns queues on the client side.
 type Consumer struct {
 	ID, Host string
 	Consumes
-	// Locked are the queues that it consumes in order, as the coordinator describes it.
+	// Locked are the queues that it has locked for orderly consumption. The coordinator sets it when describing a
+	// group.
 	Locked []message.Queue
 }
 
-// Consumers lists a group's, in the order of their ids. A client that is connected to several nodes, or to one by several listeners, is one; two
-// that call themselves the same and came in by the same listener are two.
+// Consumers lists a group's consumers, ordered by id. A client connected to several nodes, or through several
+// listeners, counts once. Two connections with the same id on the same listener count twice.
 func (l *ClientList) Consumers(group string) []Consumer {
 	members := make([]*Client, 0, len(l.groups[group]))
 	for _, c := range l.groups[group] {
@@ -190,7 +192,7 @@ func (l *ClientList) Consumers(group string) []Consumer {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Listener, b.Listener), cmp.Compare(a.Session, b.Session))
 	})
 	var out []Consumer
-	var first *Client // of those with the same id
+	var first *Client // first connection with the current id
 	for _, c := range members {
 		if first == nil || first.ID != c.ID {
 			first = c
@@ -204,15 +206,15 @@ func (l *ClientList) Consumers(group string) []Consumer {
 	return out
 }
 
-// Follower is somebody who keeps in step with a ClientList.
+// Follower tracks a ClientList.
 type Follower struct {
 	place Place
-	known map[ClientKey]bool // false: the list has begun anew and has not named the client since
-	anew  bool               // the list has begun anew, and not all of it was heard yet
-	whole bool               // all of it was heard once
+	known map[ClientKey]bool // false: the list was reset and has not listed the client since
+	anew  bool               // the list was reset, and the full listing is incomplete
+	whole bool               // a full listing has completed at least once
 }
 
-// NewFollower returns one that believes in clients until it has heard the whole list.
+// NewFollower returns a follower that assumes the known clients to exist until it has received a full listing.
 func NewFollower(known ...ClientKey) *Follower {
 	f := &Follower{known: map[ClientKey]bool{}}
 	for _, key := range known {
@@ -221,7 +223,8 @@ func NewFollower(known ...ClientKey) *Follower {
 	return f
 }
 
-// Take returns the clients that have changed for the follower, those that are gone last: a client that comes by another connection is never away.
+// Take applies changes and returns the affected clients. Departures come last, so that a client that reconnects never
+// appears absent.
 func (f *Follower) Take(c *Changes) []Client {
 	if c.Whole {
 		f.anew = true
@@ -247,10 +250,10 @@ func (f *Follower) Take(c *Changes) []Client {
 	return append(there, gone...)
 }
 
-// Whole says that the follower has heard all of the list once.
+// Whole reports whether the follower has received a full listing.
 func (f *Follower) Whole() bool { return f.whole }
 
-// Leave returns all clients that the follower knows as gone.
+// Leave forgets all known clients and returns them as departed.
 func (f *Follower) Leave() []Client { return f.forget(func(bool) bool { return true }) }
 
 func (f *Follower) forget(which func(named bool) bool) (gone []Client) {

@@ -13,12 +13,13 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestClientScripts runs testdata/clients/*.txt: lists of clients, and who follows them. A client is NODE/SESSION.
+// TestClientScripts runs testdata/clients/*.txt, which exercise client lists and their followers. A client is
+// NODE/SESSION.
 //
-//	set LIST NODE/SESSION [id=ID] [consumes=(GROUP,…)] [listener=L]   without groups the client is gone
-//	follow FOLLOWER LIST [parts=N]                                    prints what is new; stops after N parts
+//	set LIST NODE/SESSION [id=ID] [consumes=(GROUP,…)] [listener=L]   without groups, the client departs
+//	follow FOLLOWER LIST [parts=N]                                    prints the changes; stops after N parts
 //	consumers LIST GROUP
-//	begin LIST ID                                                     a list that knows nobody, as of a node that has started anew
+//	begin LIST ID                                                     an empty list, as on a restarted node
 func TestClientScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/clients", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, (&clientScript{lists: map[string]*ClientList{}, followers: map[string]*Follower{}}).run)
@@ -108,7 +109,8 @@ func clientOf(d *block) Client {
 	return c
 }
 
-// TestFollowersAgree: whoever follows a list knows the clients that are in it, however seldom he asks, and although it forgets who is gone.
+// TestFollowersAgree: a follower converges on the list's clients, however rarely it polls, even after the list has
+// dropped departed clients.
 func TestFollowersAgree(t *testing.T) {
 	for seed := range uint64(10) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -161,7 +163,7 @@ func TestFollowersAgree(t *testing.T) {
 	}
 }
 
-// TestTellingMany: many clients come in parts, none twice, and who is interrupted goes on.
+// TestLargeListsArePaginated: a large list arrives in parts without duplicates, and an interrupted follower resumes.
 func TestTellingMany(t *testing.T) {
 	l := NewClientList(1)
 	for i := range 100 {

@@ -8,19 +8,19 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 )
 
-// Clients is a ClientList that many goroutines use.
+// Clients is a ClientList that is safe for concurrent use.
 type Clients struct {
 	mu      sync.Mutex
 	list    *ClientList      // guarded by mu
-	changed notify.Broadcast // who waits for a change looks again
+	changed notify.Broadcast // wakes followers that wait for a change
 }
 
-// NewClients returns an empty list. No other one may have had the id.
+// NewClients returns an empty list. id must be unique.
 func NewClients(id uint64) *Clients {
 	return &Clients{list: NewClientList(id)}
 }
 
-// Set lists clients as they are now.
+// Set records the current state of clients.
 func (c *Clients) Set(clients ...Client) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,18 +33,20 @@ func (c *Clients) Set(clients ...Client) {
 	}
 }
 
-// followWait is how long somebody waits for a change, who then asks again: maybe of another node.
+// followWait is how long a follower's poll waits for a change. The next poll may go to another node.
 const followWait = time.Second
 
-// FollowTimeout bounds the wait for another node's answer to a follower.
+// FollowTimeout limits a follower's wait for another node's response.
 const FollowTimeout = followWait + time.Second
 
-// After returns what has changed since a place. If nothing has, it waits for a while, and may then return nothing.
+// After returns the changes after a cursor. If there are none, it waits up to followWait and may return an empty
+// result.
 func (c *Clients) After(ctx context.Context, p Place) (Changes, error) {
 	return c.afterWhen(ctx, p, func() bool { return true })
 }
 
-// afterWhen returns nothing as long as the list is not ready to be followed. Who makes it ready wakes the followers.
+// afterWhen is After, but returns no changes until ready reports true. The code that makes the list ready must wake the
+// followers.
 func (c *Clients) afterWhen(ctx context.Context, p Place, ready func() bool) (Changes, error) {
 	patience := time.NewTimer(followWait)
 	defer patience.Stop()
@@ -66,7 +68,7 @@ func (c *Clients) afterWhen(ctx context.Context, p Place, ready func() bool) (Ch
 	}
 }
 
-// Consumers lists a group's; see ClientList.Consumers.
+// Consumers lists a group's consumers; see ClientList.Consumers.
 func (c *Clients) Consumers(group string) []Consumer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,10 +86,11 @@ func (c *Clients) sizes() map[string]int {
 	return sizes
 }
 
-// followPause is the time between two attempts to reach a list.
+// followPause is the retry interval after a failed poll.
 const followPause = 200 * time.Millisecond
 
-// Follow keeps a follower in step with a list until ctx ends. Next returns what has changed since a place, or nothing after a while; take gets it.
+// Follow tracks a list until ctx is done. next polls for the changes after a cursor and may return none; take receives
+// the changed clients.
 func (f *Follower) Follow(ctx context.Context, next func(context.Context, Place) (Changes, error), take func([]Client)) {
 	for ctx.Err() == nil {
 		changes, err := next(ctx, f.place)

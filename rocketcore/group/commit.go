@@ -8,22 +8,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Commit is what an OffsetCommit request says of its sender.
+// Commit identifies the sender of an OffsetCommit request.
 type Commit struct {
 	Group, Member, Instance string
-	Generation              int32           // -1: not as a member
-	Queues                  []message.Queue // in which
-	// HasOffsets says that the group has committed offsets: such a group exists, if nothing else is known of it.
+	Generation              int32           // -1: the sender is not a member
+	Queues                  []message.Queue // the queues being committed
+	// HasOffsets means that the group has committed offsets, so it exists even without other state.
 	HasOffsets bool
-	// KnowsUnknownGroup says that the client understands ErrUnknownGroup here (version 9, KIP-848).
+	// KnowsUnknownGroup means that the client supports ErrUnknownGroup (version 9, KIP-848).
 	KnowsUnknownGroup bool
-	// Transaction has the offsets count when it is committed; nil: they count at once.
+	// Transaction defers the offsets until the transaction commits. If nil, they take effect immediately.
 	Transaction *Transaction
 }
 
-// Commit says whether the sender may commit offsets now, and renews its session. Who is no member may do so as long as the
-// group is empty: administrators, and consumers that assign partitions to themselves. In a transaction it may do so at any time, because
-// old producers don't say whose offsets they commit, and the group's state does not matter.
+// Commit checks that the sender may commit offsets, and renews its session. Non-members, such as admin tools and
+// consumers with manual assignment, may commit while the group is empty. Within a transaction they may commit in any
+// group state, because old producers do not identify the member.
 func (m *Machine) Commit(now time.Time, c *Commit) error {
 	m.now = now
 	if len(c.Group) > maxNameBytes {
@@ -64,7 +64,8 @@ func (m *Machine) Commit(now time.Time, c *Commit) error {
 	return nil
 }
 
-// commit says whether a member of a consumer group may commit. One that is behind its epoch may do so where it has had the partitions since then.
+// commit checks that a consumer group member may commit. A member with an older epoch may commit partitions that it has
+// owned since that epoch.
 func (c *consumerGroup) commit(from *Commit) error {
 	mem := c.byID[from.Member]
 	if mem == nil {
@@ -79,12 +80,13 @@ func (c *consumerGroup) commit(from *Commit) error {
 		c.renew(mem, 0)
 	}
 	if stale {
-		return fmt.Errorf("%w: it is %d, and the member says %d", ErrStaleEpoch, mem.epoch, from.Generation)
+		return fmt.Errorf("%w: expected %d, got %d", ErrStaleEpoch, mem.epoch, from.Generation)
 	}
 	return nil
 }
 
-// CheckFetch says whether a member of a consumer group may read offsets: it must know its epoch. Who names no member may.
+// CheckFetch checks that a consumer group member may fetch offsets: it must send its current epoch. A request without a
+// member is always allowed.
 func (m *Machine) CheckFetch(name, member string, epoch int32) error {
 	g := m.groups[name]
 	if g == nil || g.consumer == nil || member == "" && epoch < 0 {
@@ -96,7 +98,7 @@ func (m *Machine) CheckFetch(name, member string, epoch int32) error {
 	case mem.epoch != epoch && mem.classic != nil:
 		return ErrIllegalGeneration
 	case mem.epoch != epoch:
-		return fmt.Errorf("%w: it is %d, and the member says %d", ErrStaleEpoch, mem.epoch, epoch)
+		return fmt.Errorf("%w: expected %d, got %d", ErrStaleEpoch, mem.epoch, epoch)
 	}
 	return nil
 }

@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// Members of a consumer group that speak the classic protocol. The coordinator assigns to them, too: their JoinGroup is answered at once, without a
-// leader, and their SyncGroup with what they have. A heartbeat tells them to join again when there is a step for them to take. A member that keeps
-// its partitions while it joins (cooperative-sticky) goes on reading like the others; one that does not is the only one that stops.
+// Classic protocol members of a consumer group. The coordinator computes their assignments too: their JoinGroup
+// completes immediately, without a leader, and their SyncGroup returns their current partitions. A heartbeat error
+// makes them rejoin when reconciliation can advance. A member that keeps its partitions while rejoining
+// (cooperative-sticky) continues to consume; an eager member pauses only itself.
 
 // join serves a JoinGroup request.
 func (c *consumerGroup) join(call Call, j *Join) {
@@ -25,7 +26,7 @@ func (c *consumerGroup) join(call Call, j *Join) {
 		return
 	}
 	subscribes := c.updateClassic(mem, j, s)
-	if c.downgrade("member " + mem.id + " joins again" + because(j.Reason)) { // it took the place of the last one of the consumer protocol
+	if c.downgrade("member " + mem.id + " rejoined" + because(j.Reason)) { // it replaced the last consumer protocol member
 		c.g.update(c.g.byID[mem.id], call, j)
 		c.g.completeIfJoined()
 		return
@@ -33,12 +34,13 @@ func (c *consumerGroup) join(call Call, j *Join) {
 	c.refresh(j.See, subscribes)
 	c.reconcile(mem, &s.owned)
 	c.renew(mem, 0)
-	c.g.m.timers.set(&mem.late, c.g.m.now.Add(mem.rebalance)) // by then it has synced
+	c.g.m.timers.set(&mem.late, c.g.m.now.Add(mem.rebalance)) // deadline for its SyncGroup
 	c.store()
 	c.g.reply(call, Joined{Member: mem.id, Generation: mem.epoch, ProtocolType: ConsumerType, Protocol: mem.classic.protocols[0].Name})
 }
 
-// joiner finds who joins, or takes it in; nil without an error if it must come back with the id it is given.
+// joiner finds or admits the joining member. It returns nil without an error if the member must rejoin with its
+// assigned id.
 func (c *consumerGroup) joiner(j *Join, id string) (*consumerMember, *embedded, error) {
 	s, ok := readSubscription(j)
 	if !ok || !c.supports(j) {
@@ -56,7 +58,7 @@ func (c *consumerGroup) joiner(j *Join, id string) (*consumerMember, *embedded, 
 	case j.Instance == "" && j.Member == "" && j.KnowsRequired:
 		return nil, nil, nil
 	case mem == nil && j.Member != "" && (j.Instance != "" || len(s.owned.Queues) > 0):
-		return nil, nil, ErrUnknownMember // it must hear that what it has may be somebody else's
+		return nil, nil, ErrUnknownMember // it must learn that its partitions may have been reassigned
 	case mem == nil:
 		mem, err := c.admit(&consumerMember{id: id, instance: j.Instance, classic: &classicMember{}}, size)
 		return mem, s, err
@@ -70,7 +72,8 @@ func (c *consumerGroup) joiner(j *Join, id string) (*consumerMember, *embedded, 
 	return mem, s, nil
 }
 
-// supports says that a member with these protocols could be in the group: all members of the classic protocol have one in common.
+// supports reports whether a member with these protocols may join: all classic members must have one protocol in
+// common.
 func (c *consumerGroup) supports(j *Join) bool {
 	return j.ProtocolType == ConsumerType && slices.ContainsFunc(j.Protocols, func(p Protocol) bool {
 		return !slices.ContainsFunc(c.members, func(mem *consumerMember) bool {
@@ -98,7 +101,7 @@ func (mem *consumerMember) offers(protocols []Protocol) bool {
 	return (&member{protocols: mem.classic.protocols}).offers(protocols)
 }
 
-// renew begins a member's session anew. One of the classic protocol has a time-out of its own.
+// renew restarts a member's session timer. A classic member has its own session timeout.
 func (c *consumerGroup) renew(mem *consumerMember, session time.Duration) {
 	if mem.classic != nil {
 		session = mem.classic.session
@@ -106,7 +109,7 @@ func (c *consumerGroup) renew(mem *consumerMember, session time.Duration) {
 	c.g.m.timers.set(&mem.session, c.g.m.now.Add(session))
 }
 
-// classicMember finds a member that speaks the classic protocol.
+// classicMember finds a member that uses the classic protocol.
 func (c *consumerGroup) classicMember(id, instance string, generation int32) (*consumerMember, error) {
 	mem := c.byID[id]
 	if instance != "" {
@@ -123,7 +126,7 @@ func (c *consumerGroup) classicMember(id, instance string, generation int32) (*c
 	return mem, nil
 }
 
-// sync serves a SyncGroup request; a leader's assignments don't count.
+// sync serves a SyncGroup request. Assignments sent by a leader are ignored.
 func (c *consumerGroup) sync(call Call, s *Sync) error {
 	mem, err := c.classicMember(s.Member, s.Instance, s.Generation)
 	switch {
@@ -140,7 +143,7 @@ func (c *consumerGroup) sync(call Call, s *Sync) error {
 	return nil
 }
 
-// heartbeat serves a Heartbeat request: the member joins again if that takes it a step further.
+// heartbeat serves a Heartbeat request. It makes the member rejoin if that advances its reconciliation.
 func (c *consumerGroup) heartbeat(h *Heartbeat) error {
 	mem, err := c.classicMember(h.Member, h.Instance, h.Generation)
 	if err != nil {
@@ -153,10 +156,10 @@ func (c *consumerGroup) heartbeat(h *Heartbeat) error {
 	return nil
 }
 
-// behind says whether there is a newer target for a member, or would be if it joined again.
+// behind reports whether a member has a newer target assignment, or would get one by rejoining.
 func (c *consumerGroup) behind(mem *consumerMember) bool { return mem.epoch != c.assigned || c.due() }
 
-// again lets a member join once more, within its rebalance time-out.
+// requestRejoin makes a member rejoin within its rebalance timeout.
 func (c *consumerGroup) again(mem *consumerMember) error {
 	if mem.late.slot == 0 {
 		c.g.m.timers.set(&mem.late, c.g.m.now.Add(mem.rebalance))
@@ -164,7 +167,7 @@ func (c *consumerGroup) again(mem *consumerMember) error {
 	return ErrRebalanceInProgress
 }
 
-// anyFree says whether a member that waits could have more now.
+// anyFree reports whether any of a member's target partitions is unowned.
 func (c *consumerGroup) anyFree(mem *consumerMember) bool {
 	for _, q := range mem.target {
 		if c.held[q] == nil {
@@ -174,7 +177,7 @@ func (c *consumerGroup) anyFree(mem *consumerMember) bool {
 	return false
 }
 
-// leave serves a LeaveGroup request, which is for members of the classic protocol only.
+// leave serves a LeaveGroup request, which only classic members send.
 func (c *consumerGroup) leave(l *Leave, errs []error) {
 	before := len(c.members)
 	for i, who := range l.Members {
@@ -188,7 +191,7 @@ func (c *consumerGroup) leave(l *Leave, errs []error) {
 		case mem == nil || mem.classic == nil:
 			errs[i] = ErrUnknownMember
 		default:
-			c.g.note("member " + mem.id + " leaves" + because(who.Reason))
+			c.g.note("member " + mem.id + " left" + because(who.Reason))
 			c.remove(mem)
 		}
 	}

@@ -8,90 +8,91 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// consumerGroup is what is known of a group whose members follow the consumer protocol (KIP-848). The coordinator assigns, and each member goes over to
-// its new assignment by itself: what it shall give up first, then what others have given up. So a rebalance stops nobody who keeps
-// what he has.
+// consumerGroup is the state of a group that uses the consumer protocol (KIP-848). The coordinator computes target
+// assignments, and each member reconciles independently: it first revokes partitions, then acquires those that other
+// members have revoked. Members keep consuming their unchanged partitions during a rebalance.
 //
-// Members that speak the classic protocol may be among them; see consumer_classic.go.
+// The group may also have classic protocol members; see consumer_classic.go.
 //
-// A share group (KIP-932) is one, too, whose members get records one by one: a partition may have several of them, and nothing has to be given up
-// before others get it.
+// A share group (KIP-932) uses the same type. Its members acquire individual records, so a partition may have several
+// members and needs no revocation.
 //
-// Invariant: held has exactly the partitions in has and revoking of the members, unless they share. So no partition is ever given to two.
+// Invariant: except in a share group, held contains exactly the partitions in the members' has and revoking lists, so
+// no partition is ever assigned to two members.
 type consumerGroup struct {
 	g        *group
-	share    bool  // it is a share group
-	epoch    int32 // rises when members, their subscriptions or the topics change
-	assigned int32 // the epoch for which the targets were made; it never falls
+	share    bool  // true for a share group
+	epoch    int32 // group epoch; increases when members, subscriptions or topics change
+	assigned int32 // epoch of the target assignment; never decreases
 	assignor string
-	digest   uint64 // of the topics for which the epoch began
-	seen     uint64 // the version of the topics that was compared with that; 0: none since the group was loaded
-	viewer   Viewer // the first since the group was loaded; it stands in for members that were not heard yet
+	digest   uint64 // hash of the subscribed topics at the start of the epoch
+	seen     uint64 // topics version last compared with digest; 0: none since loading
+	viewer   Viewer // the first viewer since loading; used for members that have not sent a heartbeat yet
 
-	assignedAt         time.Time     // when the targets were made; zero if the group was empty since, or loaded
-	assignmentInterval time.Duration // for how long they stay
+	assignedAt         time.Time     // when the targets were computed; zero after the group was empty or loaded
+	assignmentInterval time.Duration // minimum time between two assignments
 
-	members []*consumerMember // in the order in which they came
+	members []*consumerMember // in join order
 	byID    map[string]*consumerMember
 	static  map[string]*consumerMember // by instance id
 	held    map[message.Queue]*consumerMember
 
-	dirty bool     // the group's own record must be written
+	dirty bool     // the group record must be written
 	gone  []string // members whose records must be deleted
 }
 
-// consumerMember is a member. Owned by its group.
+// consumerMember is a member of a consumer group or share group. It is owned by its group.
 type consumerMember struct {
-	id, instance, rack   string // instance "" for a dynamic member
+	id, instance, rack   string // instance is "" for a dynamic member
 	clientID, clientHost string
-	rebalance            time.Duration // how long it may take to give partitions up
-	topics               []string      // in order
+	rebalance            time.Duration // time limit for revoking partitions
+	topics               []string      // sorted
 	regex                string
-	viewer               Viewer         // of its last heartbeat; not stored
-	assignor             string         // that it prefers; "" for none
-	classic              *classicMember // nil: it speaks the consumer protocol
+	viewer               Viewer         // from its last heartbeat; not stored
+	assignor             string         // preferred assignor; "" for none
+	classic              *classicMember // nil for a consumer protocol member
 
-	epoch    int32 // the assignment that it has come to; leftForNow: a static member that will be back
+	epoch    int32 // member epoch; leftForNow for a static member that left temporarily
 	previous int32
 	phase    phase
-	has      []holding // in order, like the next two
-	revoking []holding // it was told to give them up, and has not said that it did
+	has      []holding // sorted, as are the next two
+	revoking []holding // pending revocation, not yet confirmed by the member
 	target   []message.Queue
 
 	session timer
-	late    timer // ends the time for its next step
+	late    timer // deadline for its next reconciliation step
 	dirty   bool
 }
 
-// classicMember is what a member that speaks the classic protocol brings besides.
+// classicMember holds the additional state of a classic protocol member.
 type classicMember struct {
 	session   time.Duration
 	protocols []Protocol
 }
 
-// holding is a partition that a member has.
+// ownedPartition is a partition that a member owns.
 type holding struct {
 	message.Queue
-	since int32 // the member epoch with which it came
+	since int32 // member epoch at which it was assigned
 }
 
-// phase is how a member stands to its target.
+// phase is a member's reconciliation state.
 type phase uint8
 
 const (
-	reconciled phase = iota // it has what it should have as of its epoch
-	revoking                // it must give partitions up before it gets others
-	acquiring               // it is at the targets' epoch, and others still have some of its partitions
+	reconciled phase = iota // owns its full assignment as of its epoch
+	revoking                // must revoke partitions before it gets new ones
+	acquiring               // at the target epoch, but other members still own some of its partitions
 )
 
-// leftForNow is the epoch of a static member that has left and will be back.
+// leftForNow is the epoch of a static member that has left temporarily.
 const leftForNow = -2
 
 func newConsumerGroup(g *group) *consumerGroup {
 	return &consumerGroup{g: g, byID: map[string]*consumerMember{}, static: map[string]*consumerMember{}, held: map[message.Queue]*consumerMember{}}
 }
 
-// state is the group's.
+// state returns the group's state.
 func (c *consumerGroup) state() State {
 	switch {
 	case len(c.members) == 0:
@@ -106,7 +107,7 @@ func (c *consumerGroup) state() State {
 	return Stable
 }
 
-// add takes a member in.
+// add adds a member.
 func (c *consumerGroup) add(mem *consumerMember) {
 	if c.g.state == Empty {
 		c.g.enter(Stable)
@@ -117,10 +118,10 @@ func (c *consumerGroup) add(mem *consumerMember) {
 	mem.dirty = true
 }
 
-// enlist makes a member known by its ids and by what it has.
+// enlist indexes a member by its ids and partitions, and sets up its timers.
 func (c *consumerGroup) enlist(mem *consumerMember) {
-	mem.session.fire = func() { c.fence(mem, "session of member "+mem.id+" has ended") }
-	mem.late.fire = func() { c.fence(mem, "member "+mem.id+" did not take part in the rebalance in time") }
+	mem.session.fire = func() { c.fence(mem, "member "+mem.id+" session expired") }
+	mem.late.fire = func() { c.fence(mem, "member "+mem.id+" exceeded the rebalance timeout") }
 	c.byID[mem.id] = mem
 	if mem.instance != "" {
 		c.static[mem.instance] = mem
@@ -133,7 +134,7 @@ func (c *consumerGroup) enlist(mem *consumerMember) {
 	}
 }
 
-// remove takes a member out; its partitions are free. The caller begins a new epoch.
+// remove removes a member and frees its partitions. The caller bumps the epoch.
 func (c *consumerGroup) remove(mem *consumerMember) {
 	c.delist(mem)
 	c.g.bytes -= mem.size()
@@ -142,7 +143,7 @@ func (c *consumerGroup) remove(mem *consumerMember) {
 	if len(c.members) == 0 {
 		c.g.enter(Empty)
 		c.g.topics = subscription{known: true}
-		c.assignedAt = time.Time{} // whoever comes next gets everything at once
+		c.assignedAt = time.Time{} // the next member gets its assignment without delay
 	}
 }
 
@@ -157,7 +158,7 @@ func (c *consumerGroup) delist(mem *consumerMember) {
 	c.release(mem, mem.revoking)
 }
 
-// release frees partitions.
+// release frees partitions that mem owns.
 func (c *consumerGroup) release(mem *consumerMember, what []holding) {
 	for _, h := range what {
 		if c.held[h.Queue] == mem {
@@ -166,12 +167,12 @@ func (c *consumerGroup) release(mem *consumerMember, what []holding) {
 	}
 }
 
-// fence removes a member that was not heard of, or not with what was awaited.
+// fence removes a member that has left, timed out, or failed to reconcile in time.
 func (c *consumerGroup) fence(mem *consumerMember, why string) {
 	c.g.note(why)
 	c.remove(mem)
 	if !c.downgrade(why) {
-		c.bump() // the others hear of it with their next heartbeats
+		c.bump() // the other members learn of it in their next heartbeats
 		c.store()
 	}
 }
@@ -181,8 +182,8 @@ func (c *consumerGroup) bump() {
 	c.dirty = true
 }
 
-// refresh begins a new epoch if subscriptions have changed, or topics, and shares out for it, unless that was done a moment ago: then the members keep
-// their targets, and one of their next heartbeats brings new ones (KIP-1263).
+// refresh bumps the epoch if subscriptions or topics have changed, and computes a new target assignment. Within the
+// assignment interval, members keep their targets and get the new ones in a later heartbeat (KIP-1263).
 func (c *consumerGroup) refresh(topics Topics, changed bool) {
 	if !changed && c.seen == topics.Version() && !c.due() {
 		return
@@ -198,15 +199,15 @@ func (c *consumerGroup) refresh(topics Topics, changed bool) {
 	}
 }
 
-// due says that targets for the present epoch are missing and may be made.
+// due reports whether the current epoch needs a target assignment and the assignment interval has passed.
 func (c *consumerGroup) due() bool { return c.epoch != c.assigned && c.pause() <= 0 }
 
-// pause is how long the targets must still stay as they are.
+// pause returns the remaining time of the assignment interval.
 func (c *consumerGroup) pause() time.Duration {
 	return c.assignedAt.Add(c.assignmentInterval).Sub(c.g.m.now)
 }
 
-// assign makes the members' targets for the present epoch.
+// assign computes the target assignment for the current epoch.
 func (c *consumerGroup) assign(s *subscriptions) {
 	c.assignor = c.preferred()
 	share := assignor.Simple
@@ -226,10 +227,10 @@ func (c *consumerGroup) assign(s *subscriptions) {
 	c.g.m.out.Assignments++
 }
 
-// simpleAssignor is the name of that of share groups, which have no other.
+// simpleAssignor is the name of the only assignor for share groups.
 const simpleAssignor = "simple"
 
-// preferred is the assignor that most members prefer who prefer one; of those with as many votes the first that is allowed.
+// preferred returns the assignor that most members prefer. Ties go to the first one in the configured list.
 func (c *consumerGroup) preferred() string {
 	if c.share {
 		return simpleAssignor
@@ -244,7 +245,8 @@ func (c *consumerGroup) preferred() string {
 	return allowed[slices.Index(votes, slices.Max(votes))]
 }
 
-// size is what a member counts for the bound of a group. Partitions don't count: they are as many as the cluster has, and each has one member.
+// size is a member's contribution to the group's size limit. Partitions are not counted: the cluster limits their
+// number, and each has one owner.
 func (mem *consumerMember) size() int {
 	n := memberCost + len(mem.id) + len(mem.instance) + len(mem.rack) + len(mem.clientID) + len(mem.clientHost) + len(mem.regex) + len(mem.assignor)
 	for _, t := range mem.topics {

@@ -8,43 +8,44 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ConsumerHeartbeat is a ConsumerGroupHeartbeat request, or a ShareGroupHeartbeat: with it a member joins a group, says that it lives and what it has,
-// hears what it shall have, and leaves.
+// ConsumerHeartbeat is a ConsumerGroupHeartbeat or ShareGroupHeartbeat request. A member uses it to join, keep its
+// session alive, report its owned partitions, receive its assignment, and leave.
 type ConsumerHeartbeat struct {
-	Share                   bool // the group is a share group, in which nobody says what he has
+	Share                   bool // for a share group, whose members report no owned partitions
 	Group, Member, Instance string
-	Epoch                   int32 // 0 joins, -1 leaves, -2 leaves as a static member that will be back
+	Epoch                   int32 // 0 joins, -1 leaves, -2 leaves temporarily as a static member
 	ClientID, ClientHost    string
-	Viewer                  Viewer // nil: the client sees all topics
-	// What has not changed since the last heartbeat need not be said again.
-	Rack, Assignor string        // "": as before
-	Rebalance      time.Duration // negative: as before
+	Viewer                  Viewer // nil: the client may describe all topics
+	// The following fields may be omitted if unchanged since the last heartbeat.
+	Rack, Assignor string        // "": unchanged
+	Rebalance      time.Duration // negative: unchanged
 	Topics         []string
-	Subscribes     bool    // false: Topics are as before
+	Subscribes     bool    // false: Topics is unchanged
 	Regex          *string // "" for none
 	Owned          Owned
 
-	// Session, Interval and AssignmentInterval, the shortest time between two assignments, are the group's settings; See are the topics that there are.
+	// Session, Interval and AssignmentInterval (the minimum time between two assignments) are the group's settings.
+	// Metadata holds the cluster's topics.
 	Session, Interval, AssignmentInterval time.Duration
 	See                                   Topics
 }
 
-// full says that the member says everything of itself, to hear everything.
+// full reports whether this is a full request, whose response always includes the assignment.
 func (h *ConsumerHeartbeat) full() bool {
 	return h.Epoch == 0 || h.Rebalance >= 0 && h.Subscribes && h.Owned.Known
 }
 
-// Heard answers a ConsumerHeartbeat. With an error nothing else counts.
+// HeartbeatResult is the result of a ConsumerHeartbeat. If Err is set, the other fields are meaningless.
 type Heard struct {
 	Err      error
 	Member   string
 	Epoch    int32
-	Interval time.Duration // until the next heartbeat
-	Assigned bool          // false: what the member shall have is as it was told before
+	Interval time.Duration // time until the next heartbeat
+	Assigned bool          // false: the assignment is unchanged
 	Queues   []message.Queue
 }
 
-// ConsumerHeartbeat serves a member of a consumer group. The machine keeps h.Topics.
+// ConsumerHeartbeat serves the heartbeat of a consumer group or share group member. The machine retains h.Topics.
 func (m *Machine) ConsumerHeartbeat(now time.Time, call Call, h *ConsumerHeartbeat) Effects {
 	m.now = now
 	heard, g := Heard{Member: h.Member, Epoch: h.Epoch}, m.groups[h.Group]
@@ -64,7 +65,7 @@ func (m *Machine) ConsumerHeartbeat(now time.Time, call Call, h *ConsumerHeartbe
 	return m.take()
 }
 
-// maxRegexBytes bounds a regular expression: each may be compared with the names of all topics.
+// maxRegexBytes limits the length of a regular expression, which may be matched against all topic names.
 const maxRegexBytes = 4 << 10
 
 func (h *ConsumerHeartbeat) check(m *Machine) error {
@@ -75,19 +76,19 @@ func (h *ConsumerHeartbeat) check(m *Machine) error {
 		return ErrTooLarge
 	}
 	if h.Assignor != "" && !slices.Contains(m.opts.assignors(), h.Assignor) {
-		return fmt.Errorf("%w: %s; there are %s", ErrUnsupportedAssignor, clip(h.Assignor), m.opts.Assignors)
+		return fmt.Errorf("%w: %s; supported assignors: %s", ErrUnsupportedAssignor, clip(h.Assignor), m.opts.Assignors)
 	}
 	if h.Regex == nil || *h.Regex == "" {
 		return nil
 	}
 	if len(*h.Regex) > maxRegexBytes {
-		return fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrInvalidRegex, len(*h.Regex), maxRegexBytes)
+		return fmt.Errorf("%w: length is %d bytes, the limit is %d", ErrInvalidRegex, len(*h.Regex), maxRegexBytes)
 	}
 	_, err := h.See.Matching(*h.Regex)
 	return err
 }
 
-// hear serves a member that joins or stays.
+// serveHeartbeat serves a member that joins or stays in the group.
 func (m *Machine) hear(g *group, h *ConsumerHeartbeat, heard *Heard) (*group, error) {
 	g, err := m.consumers(g, h)
 	if err != nil {
@@ -113,8 +114,8 @@ func (m *Machine) hear(g *group, h *ConsumerHeartbeat, heard *Heard) (*group, er
 	return g, nil
 }
 
-// interval is how soon a member shall be back. One that waits for others to give partitions up comes back sooner, the fewer members there are, and so
-// does one that comes before its new target can be made.
+// interval returns a member's next heartbeat interval. It is shortened for a member that waits for revocations or for
+// the next target assignment; smaller groups get shorter intervals.
 func (c *consumerGroup) interval(mem *consumerMember, usual time.Duration) time.Duration {
 	soon := max(200*time.Millisecond, time.Duration(len(c.members))*5*time.Millisecond)
 	switch {
@@ -134,7 +135,7 @@ func queuesHeld(held []holding) []message.Queue {
 	return queues
 }
 
-// consumers finds the group of a member that joins or stays, and makes it a consumer group if it is none yet.
+// consumers finds the group of a joining or existing member, and converts it to a consumer group if necessary.
 func (m *Machine) consumers(g *group, h *ConsumerHeartbeat) (*group, error) {
 	switch {
 	case g != nil && g.consumer != nil && g.consumer.share == h.Share:
@@ -144,7 +145,7 @@ func (m *Machine) consumers(g *group, h *ConsumerHeartbeat) (*group, error) {
 	case h.Epoch > 0, g != nil && g.state != Empty && (h.Share || g.consumer != nil):
 		return g, fmt.Errorf("%w: group %s is %s", ErrUnknownGroup, clip(h.Group), g.kind())
 	case g != nil && g.consumer != nil:
-		g.consumer.close() // it has no members, and may go on in another way
+		g.consumer.close() // the group is empty, so it may change its type
 	}
 	g, err := m.group(h.Group)
 	if err != nil {
@@ -153,18 +154,18 @@ func (m *Machine) consumers(g *group, h *ConsumerHeartbeat) (*group, error) {
 	return g, g.upgrade(h)
 }
 
-// kind says of which protocol a group is.
+// kind describes the group's type for error messages.
 func (g *group) kind() string {
 	switch {
 	case g.consumer == nil:
-		return "of the classic protocol"
+		return "a classic group"
 	case g.consumer.share:
 		return "a share group"
 	}
 	return "a consumer group"
 }
 
-// member finds who sends a heartbeat, or takes it in.
+// member finds the sender of a heartbeat, or admits it.
 func (c *consumerGroup) member(h *ConsumerHeartbeat) (*consumerMember, error) {
 	mem := c.byID[h.Member]
 	if h.Instance != "" {
@@ -180,9 +181,9 @@ func (c *consumerGroup) member(h *ConsumerHeartbeat) (*consumerMember, error) {
 	case mem.id != h.Member && h.Epoch > 0:
 		return nil, ErrFencedInstance
 	case mem.id != h.Member && mem.classic == nil && mem.epoch != leftForNow:
-		return nil, fmt.Errorf("%w: it is that of member %s", ErrUnreleasedInstance, clip(mem.id))
+		return nil, fmt.Errorf("%w: owned by member %s", ErrUnreleasedInstance, clip(mem.id))
 	case h.Epoch > 0 && !mem.isAt(h):
-		return nil, fmt.Errorf("%w: it is %d, and the member says %d", ErrFencedEpoch, mem.epoch, h.Epoch)
+		return nil, fmt.Errorf("%w: expected %d, got %d", ErrFencedEpoch, mem.epoch, h.Epoch)
 	case h.grows(mem)+c.g.bytes > c.g.m.opts.MaxGroupBytes:
 		return nil, ErrTooLarge
 	case mem.id != h.Member:
@@ -191,7 +192,7 @@ func (c *consumerGroup) member(h *ConsumerHeartbeat) (*consumerMember, error) {
 	return mem, nil
 }
 
-// isAt says whether a member is where it says, or was there when an answer got lost.
+// isAt reports whether a heartbeat has the member's current epoch, or its previous one after a lost response.
 func (mem *consumerMember) isAt(h *ConsumerHeartbeat) bool {
 	if h.Epoch == mem.epoch {
 		return true
@@ -202,7 +203,7 @@ func (mem *consumerMember) isAt(h *ConsumerHeartbeat) bool {
 	})
 }
 
-// admit takes a new member in, if there is room for it.
+// admit adds a new member if the group's limits allow it.
 func (c *consumerGroup) admit(mem *consumerMember, size int) (*consumerMember, error) {
 	most := c.g.m.opts.MaxConsumers
 	if c.share {
@@ -215,13 +216,14 @@ func (c *consumerGroup) admit(mem *consumerMember, size int) (*consumerMember, e
 		return nil, ErrGroupFull
 	}
 	c.add(mem)
-	c.g.note("member " + mem.id + " joins")
+	c.g.note("member " + mem.id + " joined")
 	return mem, nil
 }
 
-// replace gives the place of a static member to a process that was started anew. That one has none of the partitions yet, and will get them.
+// replace hands a static member over to its restarted process, which owns no partitions yet and will be assigned the
+// same ones.
 func (c *consumerGroup) replace(mem *consumerMember, id string) {
-	c.g.note("static member " + mem.instance + " is taken over: " + mem.id + " becomes " + id)
+	c.g.note("static member " + mem.instance + " restarted: " + mem.id + " replaced by " + id)
 	c.release(mem, mem.revoking)
 	c.gone = append(c.gone, mem.id)
 	delete(c.byID, mem.id)
@@ -231,7 +233,7 @@ func (c *consumerGroup) replace(mem *consumerMember, id string) {
 	mem.epoch, mem.previous, mem.phase, mem.dirty = 0, 0, reconciled, true
 }
 
-// size is what a new member would count.
+// size returns the size that a new member would have.
 func (h *ConsumerHeartbeat) size() int {
 	mem := &consumerMember{id: h.Member, instance: h.Instance, rack: h.Rack, clientID: h.ClientID, clientHost: h.ClientHost, topics: h.Topics}
 	if h.Regex != nil {
@@ -240,7 +242,7 @@ func (h *ConsumerHeartbeat) size() int {
 	return mem.size()
 }
 
-// grows is by how much a member will count more at most.
+// grows returns an upper bound for the growth of a member's size.
 func (h *ConsumerHeartbeat) grows(mem *consumerMember) int {
 	if !h.Subscribes && h.Regex == nil {
 		return 0
@@ -248,7 +250,7 @@ func (h *ConsumerHeartbeat) grows(mem *consumerMember) int {
 	return max(h.size()-mem.size(), 0)
 }
 
-// update takes what a member says of itself, and says whether it reads something else now.
+// update applies a heartbeat's fields to a member, and reports whether its subscription has changed.
 func (c *consumerGroup) update(mem *consumerMember, h *ConsumerHeartbeat) (subscribes bool) {
 	c.g.bytes -= mem.size()
 	defer func() { c.g.bytes += mem.size() }()
@@ -258,7 +260,7 @@ func (c *consumerGroup) update(mem *consumerMember, h *ConsumerHeartbeat) (subsc
 		mem.classic, mem.dirty = nil, true
 		c.g.m.timers.stop(&mem.late)
 	}
-	if h.Epoch == 0 { // nothing is as before
+	if h.Epoch == 0 { // a join resets all fields
 		h.Rebalance, h.Subscribes = max(h.Rebalance, 0), true
 		if h.Regex == nil {
 			h.Regex = new(string)
@@ -281,10 +283,10 @@ func (c *consumerGroup) update(mem *consumerMember, h *ConsumerHeartbeat) (subsc
 	if h.Subscribes {
 		subscribes = mem.subscribe(h.Topics) || subscribes
 	}
-	return subscribes || mem.epoch == 0 && mem.target == nil // a new one counts even if it reads nothing
+	return subscribes || mem.epoch == 0 && mem.target == nil // a new member counts as a change even without topics
 }
 
-// subscribe takes the names of the topics that a member reads, and says whether they are others now.
+// subscribe sets a member's topics and reports whether they have changed.
 func (mem *consumerMember) subscribe(topics []string) bool {
 	slices.Sort(topics)
 	topics = slices.Compact(topics)
@@ -295,7 +297,7 @@ func (mem *consumerMember) subscribe(topics []string) bool {
 	return true
 }
 
-// set changes a field of a member, and says whether it was another one.
+// set updates a member's field and reports whether it has changed.
 func set[T comparable](mem *consumerMember, field *T, value T) bool {
 	if *field == value {
 		return false
@@ -319,7 +321,7 @@ func (m *Machine) leaveConsumers(g *group, h *ConsumerHeartbeat) error {
 	case mem.id != h.Member:
 		return ErrFencedInstance
 	case h.Epoch == leftForNow:
-		g.note("static member " + mem.id + " leaves for now")
+		g.note("static member " + mem.id + " left temporarily")
 		m.timers.stop(&mem.late)
 		c.release(mem, mem.revoking)
 		mem.revoking = nil
@@ -327,6 +329,6 @@ func (m *Machine) leaveConsumers(g *group, h *ConsumerHeartbeat) error {
 		c.store()
 		return nil
 	}
-	c.fence(mem, "member "+mem.id+" leaves")
+	c.fence(mem, "member "+mem.id+" left")
 	return nil
 }

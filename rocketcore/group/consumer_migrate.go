@@ -7,11 +7,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// How a group goes over from one protocol to the other while its members run (KIP-848, group.consumer.migration.policy). The first member that
-// speaks the consumer protocol makes a consumer group of a classic one, and its members stay. When the last such member goes, the rest is a classic
-// group again. A group without members takes the protocol of whoever joins next.
+// Online migration between the group protocols (KIP-848, group.consumer.migration.policy). The first consumer protocol
+// member converts a classic group to a consumer group, keeping its members. When the last such member leaves, the group
+// becomes a classic group again. An empty group adopts the protocol of the next member that joins.
 
-// Which ways running groups may go.
+// Migration policies.
 const (
 	MigrateBoth = "bidirectional"
 	MigrateUp   = "upgrade"
@@ -21,7 +21,7 @@ const (
 
 var migrations = []string{MigrateBoth, MigrateUp, MigrateDown, MigrateNone}
 
-// upgrade makes a consumer group of a classic one, for a member that joins.
+// upgrade converts a classic group to a consumer group for a joining member.
 func (g *group) upgrade(h *ConsumerHeartbeat) error {
 	c := newConsumerGroup(g)
 	c.share = h.Share
@@ -39,12 +39,12 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 			}
 		}
 		for i, mem := range c.members {
-			c.believe(mem, owned[i]) // it may not have heard yet what it was assigned, and go on with what it had
+			c.believe(mem, owned[i]) // it may not have received its assignment yet, and still consume its old partitions
 		}
-		g.note("goes over to the consumer protocol")
+		g.note("converted to the consumer protocol")
 	}
 	for id := range g.pending {
-		g.removePending(id) // they may join with the ids they have
+		g.removePending(id) // they may join with their assigned ids
 	}
 	g.m.timers.stop(&g.joinTimer)
 	g.m.timers.stop(&g.syncTimer)
@@ -62,7 +62,7 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 	}
 	if len(c.members) > 0 {
 		g.enter(Stable)
-	} else if g.state != Empty { // it was waiting for members that have yet to join
+	} else if g.state != Empty { // it had only pending members
 		g.enter(Empty)
 	}
 	c.dirty = true
@@ -72,26 +72,26 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 func (g *group) canUpgrade(h *ConsumerHeartbeat) error {
 	switch allowed := g.m.opts.Migration; {
 	case allowed != MigrateBoth && allowed != MigrateUp:
-		return fmt.Errorf("%w: the group is of the classic protocol, and group.consumer.migration.policy is %s", ErrUnknownGroup, allowed)
+		return fmt.Errorf("%w: the group uses the classic protocol, and group.consumer.migration.policy is %s", ErrUnknownGroup, allowed)
 	case g.protocolType != ConsumerType:
-		return fmt.Errorf("%w: the group is one of %s", ErrUnknownGroup, clip(g.protocolType))
+		return fmt.Errorf("%w: the group has protocol type %s", ErrUnknownGroup, clip(g.protocolType))
 	case len(g.members) >= g.m.opts.MaxConsumers, g.bytes+h.size() > g.m.opts.MaxGroupBytes:
 		return ErrGroupFull
 	}
 	return nil
 }
 
-// adopt takes over a member of a classic group with what it has.
+// adopt converts a member of a classic group, keeping its partitions.
 //
-// It returns what the member said it had when it joined last.
+// It returns the partitions that the member reported as owned in its last join.
 func (c *consumerGroup) adopt(from *member, topics Topics) (owned []message.Queue, err error) {
 	metadata, _ := from.metadata(c.g.protocol)
-	if c.g.protocol == "" { // nobody was assigned anything yet
+	if c.g.protocol == "" { // the group has had no assignment yet
 		metadata = from.protocols[0].Metadata
 	}
 	s, ok := readEmbedded(metadata, topics)
 	if !ok || max(len(from.id), len(from.instance)) > maxMemberIDBytes {
-		return nil, fmt.Errorf("%w: the subscription of member %s can't be read", ErrUnknownGroup, clip(from.id))
+		return nil, fmt.Errorf("%w: cannot decode the subscription of member %s", ErrUnknownGroup, clip(from.id))
 	}
 	mem := &consumerMember{
 		id: from.id, instance: from.instance, rack: s.rack, clientID: from.clientID, clientHost: from.clientHost, rebalance: from.rebalance,
@@ -101,14 +101,14 @@ func (c *consumerGroup) adopt(from *member, topics Topics) (owned []message.Queu
 	switch {
 	case from.held != nil:
 		c.believe(mem, from.held)
-	case c.g.state != CompletingRebalance && from.join == 0: // else it has joined since
+	case c.g.state != CompletingRebalance && from.join == 0: // otherwise the member has rejoined since that assignment
 		c.believe(mem, readAssignment(from.assignment, topics))
 	}
 	c.members = append(c.members, mem)
 	return s.owned.Queues, nil
 }
 
-// believe notes that a member has partitions, but for those that another one is known to have.
+// assumeOwned records a member as the owner of those queues that have no other owner.
 func (c *consumerGroup) believe(mem *consumerMember, queues []message.Queue) {
 	for _, q := range queues {
 		if c.held[q] == nil {
@@ -120,9 +120,11 @@ func (c *consumerGroup) believe(mem *consumerMember, queues []message.Queue) {
 	mem.target = queuesHeld(mem.has)
 }
 
-// downgrade makes a classic group of a consumer group in which nobody speaks the consumer protocol any more, and lets it rebalance; false if it stays.
+// downgrade converts a consumer group that has only classic members to a classic group, and starts a rebalance. It
+// returns false if the group is not converted.
 //
-// Nothing is stored until the members have joined: a crash brings the consumer group back as it was, and who has gone goes once more.
+// Nothing is stored until the members have joined. After a crash the consumer group is loaded as it was, and the
+// departed member is removed again.
 func (c *consumerGroup) downgrade(why string) bool {
 	g := c.g
 	allowed := g.m.opts.Migration == MigrateBoth || g.m.opts.Migration == MigrateDown
@@ -130,7 +132,7 @@ func (c *consumerGroup) downgrade(why string) bool {
 		slices.ContainsFunc(c.members, func(mem *consumerMember) bool { return mem.classic == nil }) {
 		return false
 	}
-	g.note("goes back to the classic protocol")
+	g.note("converted to the classic protocol")
 	members := c.members
 	c.close()
 	for _, mem := range members {
@@ -146,7 +148,7 @@ func (c *consumerGroup) downgrade(why string) bool {
 	return true
 }
 
-// close ends the consumer protocol in a group. It is a classic one without members then.
+// close turns the group into an empty classic group.
 func (c *consumerGroup) close() {
 	g := c.g
 	for _, mem := range c.members {
@@ -159,7 +161,7 @@ func (c *consumerGroup) close() {
 	g.enter(Empty)
 }
 
-// hasSince says whether a member has a partition since an epoch, or longer.
+// hasSince reports whether a member has owned a partition since epoch or earlier.
 func (mem *consumerMember) hasSince(q message.Queue, epoch int32) bool {
 	for _, held := range [][]holding{mem.has, mem.revoking} {
 		if i, has := slices.BinarySearchFunc(held, q, func(h holding, q message.Queue) int { return h.Compare(q) }); has {

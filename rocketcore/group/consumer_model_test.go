@@ -17,9 +17,10 @@ import (
 
 var consumerSeeds = flag.Int("consumer.seeds", 10, "random histories that TestConsumerHistories runs")
 
-// TestConsumerHistories lets consumers of all kinds run through random histories of one group: of the consumer protocol, of the classic one, eager and
-// cooperative, dynamic and static. They come, leave, crash, hang and are slow to give partitions up; answers get lost, the coordinator crashes between
-// any two writes, topics come and grow. At no time may two members read a partition, and when all is quiet each partition must have its reader.
+// TestConsumerHistories runs random histories of one group with every kind of consumer: consumer protocol and classic,
+// eager and cooperative, dynamic and static. Consumers join, leave, crash, hang and revoke slowly; responses are lost;
+// the coordinator crashes between any two writes; topics are created and expanded. Two members must never consume the
+// same partition, and once the group is quiet every partition must have a consumer.
 func TestConsumerHistories(t *testing.T) {
 	for seed := range *consumerSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -40,7 +41,7 @@ func TestConsumerHistories(t *testing.T) {
 	}
 }
 
-// world is a group with its coordinator, its consumers and the topics.
+// world is a group with its coordinator, consumers and topics.
 type world struct {
 	t      *testing.T
 	rng    *rand.Rand
@@ -50,11 +51,11 @@ type world struct {
 	disk   *fakeKeeper
 	topics fixedTopics
 	keeps  time.Duration // the group's assignment interval
-	all    []*actor      // that run, in the order in which they came
+	all    []*actor      // running consumers, in start order
 	calls  map[Call]func(body any, lost bool)
 	last   Call
 	ids    int
-	quiet  bool // nothing gets lost
+	quiet  bool // no more faults are injected
 	round  int
 }
 
@@ -66,7 +67,7 @@ func newWorld(t *testing.T, seed int) *world {
 	return w
 }
 
-// fixedTopics are Topics whose regular expressions match everything.
+// fixedTopics is a Topics whose regular expressions match every topic.
 type fixedTopics struct {
 	version uint64
 	topics  []Topic
@@ -92,7 +93,7 @@ func (f fixedTopics) Name(id message.TopicID) (string, bool) {
 
 func (f fixedTopics) Matching(string) ([]Topic, error) { return f.topics, nil }
 
-// event is something that happens to the group.
+// event applies one random event to the group.
 func (w *world) event() {
 	switch n := w.rng.IntN(20); {
 	case n < 4 && len(w.all) < 7:
@@ -100,7 +101,7 @@ func (w *world) event() {
 		c := &actor{w: w, id: fmt.Sprint("m", w.ids), kind: kind(w.rng.IntN(3)), due: w.now, regex: w.rng.IntN(4) == 0}
 		if w.rng.IntN(4) == 0 {
 			c.instance = fmt.Sprint("i", w.rng.IntN(3))
-			w.all = slices.DeleteFunc(w.all, func(o *actor) bool { // its last process has ended
+			w.all = slices.DeleteFunc(w.all, func(o *actor) bool { // the instance's previous process has exited
 				if o.instance == c.instance {
 					o.end(true)
 				}
@@ -113,8 +114,8 @@ func (w *world) event() {
 		c := w.all[i]
 		w.all = slices.Delete(w.all, i, i+1)
 		c.end(w.rng.IntN(3) > 0)
-	case n == 7 && len(w.all) > 0: // it hangs, perhaps for longer than its session
-		if c := w.all[w.rng.IntN(len(w.all))]; c.due.Before(w.now.Add(time.Hour)) { // it waits for no answer
+	case n == 7 && len(w.all) > 0: // hangs, possibly beyond its session timeout
+		if c := w.all[w.rng.IntN(len(w.all))]; c.due.Before(w.now.Add(time.Hour)) { // it is not waiting for a response
 			c.due = w.now.Add(time.Duration(w.rng.IntN(60)) * time.Second)
 		}
 	case n == 8:
@@ -128,7 +129,7 @@ func (w *world) event() {
 	}
 }
 
-// run lets time pass.
+// run advances the clock.
 func (w *world) run(d time.Duration) {
 	end := w.now.Add(d)
 	for !w.t.Failed() {
@@ -152,14 +153,14 @@ func (w *world) run(d time.Duration) {
 	}
 }
 
-// call has the machine decide. The answer may get lost.
+// call submits a request to the machine. The response may be lost.
 func (w *world) call(decide func(c Call) Effects, answered func(body any, lost bool)) {
 	w.last++
 	w.calls[w.last] = answered
 	w.take(decide(w.last))
 }
 
-// take stores what the machine wants stored and then gives its answers, or has the coordinator crash before.
+// take stores the machine's writes and then delivers its replies, or crashes the coordinator first.
 func (w *world) take(e Effects) {
 	if !w.quiet && len(e.Writes) > 0 && w.rng.IntN(60) == 0 {
 		w.restart()
@@ -194,7 +195,7 @@ func (w *world) restart() {
 	w.take(w.m.Settle(w.now))
 }
 
-// check compares what members read, and what the machine knows.
+// check compares the members' partitions with each other and with the machine's state.
 func (w *world) check() {
 	if err := checkMachine(w.m); err != nil {
 		w.t.Fatalf("round %d, %v: %v", w.round, w.now.Sub(epoch), err)
@@ -203,7 +204,7 @@ func (w *world) check() {
 	readers := map[message.Queue]*actor{}
 	for _, c := range w.all {
 		if !slices.ContainsFunc(d.Members, func(m DescribedMember) bool { return m.ID == c.id }) {
-			continue // it has yet to hear that it is out
+			continue // it does not know yet that it was removed
 		}
 		for q := range c.has {
 			if o := readers[q]; o != nil {
@@ -214,11 +215,11 @@ func (w *world) check() {
 	}
 }
 
-// settle waits until nothing happens any more, and checks that everything is read.
+// settle waits until the group is quiet, and checks that every partition is consumed.
 func (w *world) settle() {
 	w.quiet = true
 	defer func() { w.quiet = false }()
-	w.run(10 * time.Minute) // sessions of who has crashed end, and what hangs is back
+	w.run(10 * time.Minute) // sessions of crashed members expire, and hung members recover
 	if w.t.Failed() || len(w.all) == 0 {
 		return
 	}
@@ -256,7 +257,7 @@ const (
 	cooperative
 )
 
-// actor is a client that does what Kafka's do. It acts when it is due.
+// actor is a simulated Kafka consumer. It acts when its timer is due.
 type actor struct {
 	w            *world
 	id, instance string
@@ -264,9 +265,9 @@ type actor struct {
 	regex        bool
 	epoch        int32 // 0: not a member
 	has          map[message.Queue]bool
-	told         []message.Queue // what it shall have, by its last answer
+	told         []message.Queue // the assignment in its last response
 	due          time.Time
-	next         func() // instead of a heartbeat
+	next         func() // runs instead of the next heartbeat
 	ended        bool
 }
 
@@ -285,10 +286,10 @@ func (c *actor) act() {
 	next()
 }
 
-// asleep keeps a consumer quiet until its answer comes.
+// asleep suspends a consumer until its response arrives.
 func (c *actor) asleep() { c.in(24*time.Hour, nil) }
 
-// lose gives everything up at once.
+// lose abandons all partitions immediately.
 func (c *actor) lose() {
 	c.epoch, c.has, c.told = 0, nil, nil
 	c.in(100*time.Millisecond, nil)
@@ -370,7 +371,7 @@ func (c *actor) beatModern() {
 	})
 }
 
-// take goes over to what the consumer was told: it gives up first, which may take a while, and says so.
+// take applies the consumer's assignment: it first revokes partitions, which may take a while, and then confirms that.
 func (c *actor) take() {
 	gives := false
 	for q := range c.has {
@@ -468,7 +469,7 @@ func (c *actor) sync(joined *Joined) {
 	})
 }
 
-// assign is what the leader of a classic group does: each gets a share, but nothing that another one still has.
+// assign is the classic leader's assignor. It never assigns a partition that another member still owns.
 func (c *actor) assign(members []JoinedMember) (out []Assignment) {
 	owners := map[int32]string{}
 	for _, m := range members {

@@ -7,10 +7,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// What Kafka's consumers of the classic protocol write into JoinGroup and read from SyncGroup (ConsumerProtocolSubscription.json and
-// ConsumerProtocolAssignment.json), big-endian.
+// The big-endian encoding that classic Kafka consumers use in JoinGroup and SyncGroup
+// (ConsumerProtocolSubscription.json and ConsumerProtocolAssignment.json).
 
-// embedded is what a consumer says in its first protocol.
+// embeddedSubscription is the subscription in a consumer's first protocol.
 type embedded struct {
 	topics []string
 	owned  Owned
@@ -24,7 +24,7 @@ func (s *embedded) size() (n int) {
 	return n
 }
 
-// readSubscription reads what a consumer says when it joins; false if it can't be read.
+// readSubscription decodes a joining consumer's subscription. It returns false if that fails.
 func readSubscription(j *Join) (*embedded, bool) {
 	if len(j.Protocols) == 0 {
 		return nil, false
@@ -32,8 +32,8 @@ func readSubscription(j *Join) (*embedded, bool) {
 	return readEmbedded(j.Protocols[0].Metadata, j.See)
 }
 
-// readEmbedded reads a subscription. What follows the topics is the client's affair: some write it wrong (kafka.md I-36), and who does has
-// nothing then.
+// readEmbedded decodes a subscription. Some clients encode the fields after the topics incorrectly (kafka.md I-36);
+// such a client is treated as owning no partitions.
 func readEmbedded(metadata []byte, topics Topics) (*embedded, bool) {
 	s := &embedded{owned: Owned{Known: true}}
 	r := bigReader{rest: metadata}
@@ -60,7 +60,7 @@ func readEmbedded(metadata []byte, topics Topics) (*embedded, bool) {
 	return s, true
 }
 
-// readAssignment reads what a consumer was assigned; nil if that can't be read.
+// readAssignment decodes a consumer's assignment. It returns nil if that fails.
 func readAssignment(assignment []byte, topics Topics) []message.Queue {
 	r := bigReader{rest: assignment}
 	r.i16() // version
@@ -70,7 +70,7 @@ func readAssignment(assignment []byte, topics Topics) []message.Queue {
 	return nil
 }
 
-// appendAssignment writes what a member has, but for topics that are gone.
+// appendAssignment encodes a member's partitions, omitting deleted topics.
 func appendAssignment(mem *consumerMember, topics Topics) []byte {
 	be := binary.BigEndian
 	version := uint16(0)
@@ -99,7 +99,7 @@ func appendAssignment(mem *consumerMember, topics Topics) []byte {
 	return be.AppendUint32(b, ^uint32(0)) // no user data
 }
 
-// bigReader takes big-endian fields off; after the first that is not there all are zero.
+// bigReader decodes big-endian fields. After the first failure, all reads return zero.
 type bigReader struct {
 	rest   []byte
 	failed bool
@@ -129,7 +129,7 @@ func (r *bigReader) i32() int32 {
 	return 0
 }
 
-// count reads how many elements follow that take so many bytes at least. Null is none.
+// count reads the length of an array whose elements take at least minSize bytes each. Null counts as 0.
 func (r *bigReader) count(least int) int {
 	n := int(r.i32())
 	if n > len(r.rest)/least {
@@ -141,7 +141,7 @@ func (r *bigReader) count(least int) int {
 	return max(n, 0)
 }
 
-// text reads a string; null is empty.
+// text reads a string. Null becomes "".
 func (r *bigReader) text() string {
 	n := int(r.i16())
 	if n == -1 {
@@ -158,7 +158,7 @@ func (r *bigReader) bytes() []byte {
 	return r.take(n)
 }
 
-// partitions reads partitions of named topics, but for topics that are gone.
+// partitions reads partitions by topic name, omitting unknown topics.
 func (r *bigReader) partitions(topics Topics) (queues []message.Queue) {
 	for range r.count(2 + 4) {
 		t, there := topics.Named(r.text())

@@ -7,13 +7,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Owned is what a member says it has.
+// Owned is the set of partitions that a member reports as owned.
 type Owned struct {
-	Known  bool            // false: it does not say, because that has not changed
-	Queues []message.Queue // in order
+	Known  bool            // false: omitted because unchanged
+	Queues []message.Queue // sorted
 }
 
-// any says whether the member may still have some of these partitions.
+// any reports whether the member may still own any of these partitions.
 func (o *Owned) any(of []holding) bool {
 	if !o.Known {
 		return len(of) > 0
@@ -24,7 +24,7 @@ func (o *Owned) any(of []holding) bool {
 	})
 }
 
-// reconcile takes a member a step towards its target, if there is one to take (Kafka's CurrentAssignmentBuilder).
+// reconcile advances a member one step toward its target, if possible (Kafka's CurrentAssignmentBuilder).
 func (c *consumerGroup) reconcile(mem *consumerMember, owned *Owned) {
 	if c.share {
 		if !slices.EqualFunc(mem.has, mem.target, func(h holding, q message.Queue) bool { return h.Queue == q }) {
@@ -65,7 +65,7 @@ func (c *consumerGroup) reconcile(mem *consumerMember, owned *Owned) {
 	}
 }
 
-// held are partitions that come with an epoch.
+// held marks queues as owned since an epoch.
 func held(queues []message.Queue, since int32) []holding {
 	all := make([]holding, len(queues))
 	for i, q := range queues {
@@ -74,7 +74,7 @@ func held(queues []message.Queue, since int32) []holding {
 	return all
 }
 
-// compare divides what a member has into what it keeps and what it must give up.
+// compare splits a member's partitions into those to keep and those to revoke.
 func (mem *consumerMember) compare() (keep, revoke []holding) {
 	for _, h := range mem.has {
 		if _, stays := slices.BinarySearchFunc(mem.target, h.Queue, message.Queue.Compare); stays {
@@ -86,7 +86,7 @@ func (mem *consumerMember) compare() (keep, revoke []holding) {
 	return keep, revoke
 }
 
-// free takes for a member what it should have and nobody has. It says whether others still have some.
+// free assigns a member its unowned target partitions, and reports whether other members still own some.
 func (c *consumerGroup) free(mem *consumerMember) (taken []holding, unreleased bool) {
 	for _, q := range mem.target {
 		switch holder := c.held[q]; {
@@ -108,7 +108,7 @@ func (mem *consumerMember) enter(epoch int32, p phase) {
 	mem.epoch, mem.phase = epoch, p
 }
 
-// nextEpoch counts; a group that lives to see the last number begins anew.
+// nextEpoch increments an epoch, wrapping to 1.
 func nextEpoch(epoch int32) int32 {
 	if epoch == math.MaxInt32 {
 		return 1

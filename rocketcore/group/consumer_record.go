@@ -9,25 +9,25 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Records of a consumer group: a small one of its own, and one of each member, so that a member's step costs as much as the member.
-// docs/format/coordinate.md describes the bytes.
+// A consumer group has one small group record and one record per member, so that a member's change writes only that
+// member. docs/format/coordinate.md describes the format.
 
 const (
-	consumerVersion = 2 // of a group's record
-	shareVersion    = 3 // of that of a share group
+	consumerVersion = 2 // consumer group record
+	shareVersion    = 3 // share group record
 	memberVersion   = 1
 )
 
-// maxMemberIDBytes keeps the key of a member's record within what a shard can store.
+// maxMemberIDBytes keeps the key of a member record within the shard's key size limit.
 const maxMemberIDBytes = 32000
 
-// MemberRecord is the record of a consumer group's member.
+// MemberRecord is the record of a consumer group member.
 type MemberRecord struct {
 	Member string
-	Record []byte // nil: the member is gone
+	Record []byte // nil deletes the record
 }
 
-// store has the records written that have changed.
+// store queues a write of the changed records.
 func (c *consumerGroup) store() {
 	w := Write{Group: c.g.name}
 	for _, id := range c.gone {
@@ -94,7 +94,7 @@ func (mem *consumerMember) encode() []byte {
 	return b
 }
 
-// appendHoldings writes partitions by topic.
+// appendHoldings encodes partitions grouped by topic.
 func appendHoldings(b []byte, held []holding) []byte {
 	le := binary.LittleEndian
 	topics, place := uint32(0), len(b)
@@ -126,7 +126,7 @@ func (r *reader) holdings() (held []holding) {
 	return held
 }
 
-// protocolType is what tools are told of the group.
+// protocolType returns the protocol type that admin requests report.
 func (c *consumerGroup) protocolType() string {
 	if c.share {
 		return ShareType
@@ -167,8 +167,8 @@ func decodeMember(id string, record []byte) (*consumerMember, error) {
 	return mem, nil
 }
 
-// LoadMember takes a member of a consumer group from its record, after the group's own; those of groups of the classic protocol are left over and
-// void. Its session begins now.
+// LoadMember restores a consumer group member from its record, after the group's record. Leftover member records of
+// classic groups are ignored. The member's session starts now.
 func (m *Machine) LoadMember(now time.Time, name, id string, record []byte) error {
 	m.now = now
 	g := m.groups[name]

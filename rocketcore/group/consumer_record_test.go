@@ -17,7 +17,7 @@ func someHoldings(topic byte, numbers ...int32) (held []holding) {
 	return held
 }
 
-// TestMemberRecords: what is written is read again, and no part of it, or anything else, for a record.
+// TestMemberRecords: records round-trip, and truncated or unrelated bytes are rejected.
 func TestMemberRecords(t *testing.T) {
 	for _, mem := range []*consumerMember{
 		{id: "a"},
@@ -39,13 +39,13 @@ func TestMemberRecords(t *testing.T) {
 				t.Errorf("%s: %d of %d bytes: %v", mem.id, n, len(record), err)
 			}
 			record[n] ^= 0xff
-			_, _ = decodeMember(mem.id, record) // whatever it says, it says it
+			_, _ = decodeMember(mem.id, record) // must not panic; the result does not matter
 			record[n] ^= 0xff
 		}
 	}
 }
 
-// FuzzEmbedded: whatever a client of the classic protocol writes into its subscription and assignment, reading it ends.
+// FuzzEmbedded: decoding any subscription or assignment from a classic client terminates.
 func FuzzEmbedded(f *testing.F) {
 	topics := fixedTopics{1, []Topic{{"orders", message.TopicID{1}, 4}}}
 	f.Add([]byte("\x00\x01\x00\x00\x00\x01\x00\x06orders\xff\xff\xff\xff\x00\x00\x00\x01\x00\x06orders\x00\x00\x00\x01\x00\x00\x00\x02"))

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// crowd is a topic whose partitions grow, and many consumers of one group that come and go.
+// crowd is a topic that keeps receiving records, and many consumers of one group that join and leave.
 type crowd struct {
 	t     *testing.T
 	k     *fakeKeeper
@@ -22,13 +22,13 @@ type crowd struct {
 
 	mu    sync.Mutex
 	host  *Host
-	reads map[[2]int64]int // how often a record, partition and offset, was processed
-	gens  int32            // the greatest generation that anybody was told
+	reads map[[2]int64]int // how often each record (partition, offset) was processed
+	gens  int32            // the highest generation that any member has received
 }
 
 const (
 	crowdPartitions = 60
-	crowdPeriod     = 400 * time.Millisecond // a partition gets a record
+	crowdPeriod     = 400 * time.Millisecond // interval between two records of a partition
 )
 
 func (c *crowd) current() *Host {
@@ -37,21 +37,21 @@ func (c *crowd) current() *Host {
 	return c.host
 }
 
-// end is how many records a partition has by now.
+// end returns the current number of records per partition.
 func (c *crowd) end() int64 { return int64(time.Since(c.began) / crowdPeriod) }
 
-// consumer is one of the crowd. It is eager: before it joins again, it commits and gives up what it has.
+// consumer is one member of the crowd. It is eager: it commits and revokes all partitions before rejoining.
 type consumer struct {
 	c          *crowd
 	name       string
 	rng        *rand.Rand
-	hangs      func() time.Duration // how long it does nothing, before it goes on; mostly 0
+	hangs      func() time.Duration // how long it stalls before continuing; usually 0
 	id         string
 	generation int32
 	positions  map[int32]int64
 }
 
-// run works until ctx ends, then leaves if it is told to do so cleanly.
+// run consumes until ctx is done, then leaves the group if clean reports true.
 func (w *consumer) run(ctx context.Context, clean func() bool) {
 	for ctx.Err() == nil {
 		if w.join() {
@@ -67,7 +67,7 @@ func (w *consumer) run(ctx context.Context, clean func() bool) {
 	}
 }
 
-// settle repeats what can be repeated until the coordinator has an opinion.
+// retry repeats do until it succeeds or fails with a non-retriable error.
 func (w *consumer) settle(do func() error) error {
 	for {
 		err := do()
@@ -88,7 +88,7 @@ func (w *consumer) join() bool {
 		joined, _ = w.c.current().Join(j).Wait(context.Background(), nil)
 		if errors.Is(joined.Err, ErrMemberIDRequired) {
 			w.id = joined.Member
-			return ErrUnavailable // once more
+			return ErrUnavailable // retry
 		}
 		return joined.Err
 	})
@@ -134,14 +134,14 @@ func (w *consumer) sync(joined Joined) bool {
 	return true
 }
 
-// forget gives up the id if the coordinator does not know it.
+// forget resets the member id if the coordinator does not know it.
 func (w *consumer) forget(err error) {
 	if errors.Is(err, ErrUnknownMember) {
 		w.id = ""
 	}
 }
 
-// work reads, beats and commits until there is a rebalance, or ctx ends.
+// work reads, sends heartbeats and commits until a rebalance starts or ctx is done.
 func (w *consumer) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
@@ -162,12 +162,12 @@ func (w *consumer) work(ctx context.Context) {
 		})
 		if err != nil {
 			w.forget(err)
-			return // what it has read is committed
+			return // all processed records are committed
 		}
 	}
 }
 
-// read processes what has come.
+// read processes the available records.
 func (w *consumer) read() {
 	w.c.mu.Lock()
 	defer w.c.mu.Unlock()
@@ -190,8 +190,9 @@ func (w *consumer) commit() error {
 	})
 }
 
-// TestCrowd lets fifty consumers join, leave, crash and hang for two minutes, while the coordinator starts anew now and
-// then. No record is lost; as long as all leave cleanly, none is processed twice; generations only rise.
+// TestCrowd lets fifty consumers join, leave, crash and hang for two minutes, while the coordinator restarts
+// occasionally. No record is lost, none is processed twice if all consumers leave cleanly, and generations only
+// increase.
 func TestCrowd(t *testing.T) {
 	for seed := range uint64(6) {
 		clean := seed%2 == 0
@@ -204,7 +205,7 @@ func TestCrowd(t *testing.T) {
 				var running sync.WaitGroup
 				type shift struct {
 					stop  context.CancelFunc
-					clean bool // it ends by leaving
+					clean bool // it leaves the group on exit
 				}
 				live := map[int]*shift{}
 				start := func(i int) {
@@ -260,7 +261,7 @@ func TestCrowd(t *testing.T) {
 	}
 }
 
-// check looks for records that nobody has processed, and for those that were processed too often.
+// check looks for records that were never processed or processed too often.
 func (c *crowd) check(clean bool) {
 	lost, twice := 0, 0
 	for p := range int64(crowdPartitions) {

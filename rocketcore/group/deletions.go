@@ -7,13 +7,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// OffsetDelete names offsets that shall be deleted, by topic.
+// OffsetDelete selects the offsets to delete in one topic.
 type OffsetDelete struct {
-	Topic  string // as Kafka clients know it
+	Topic  string // Kafka name
 	Queues []message.Queue
 }
 
-// DeleteOffsets deletes a group's offsets in some queues. The answer has one error for each topic, or one for all.
+// DeleteOffsets deletes a group's offsets in the given queues. The result has either one error per topic or one for the
+// whole request.
 func (h *Host) DeleteOffsets(group string, topics []OffsetDelete) Answer[OffsetsDeleted] {
 	a := newAnswer[OffsetsDeleted]()
 	absent := h.with(func(l *leadership) {
@@ -42,13 +43,13 @@ func (h *Host) DeleteOffsets(group string, topics []OffsetDelete) Answer[Offsets
 	return a
 }
 
-// OffsetsDeleted answers DeleteOffsets.
+// OffsetsDeleted is the result of DeleteOffsets.
 type OffsetsDeleted struct {
 	Err    error
 	Topics []error
 }
 
-// retain forgets offsets whose time is over, those of topics that are gone, and groups of which nothing is left.
+// retain deletes expired offsets, offsets of deleted topics, and groups that have no state left.
 func (h *Host) retain() {
 	var names []string
 	err := h.with(func(l *leadership) {
@@ -66,7 +67,7 @@ func (h *Host) retain() {
 		forgotten += h.retainGroup(name)
 	}
 	if forgotten > 0 {
-		h.log.Info("offsets were forgotten because their time is over or their topic gone", "offsets", forgotten)
+		h.log.Info("removed expired offsets and offsets of deleted topics", "offsets", forgotten)
 	}
 }
 
@@ -81,7 +82,7 @@ func (h *Host) retainGroup(name string) (forgotten int) {
 	}
 	_ = h.decide(func(l *leadership) Effects {
 		if l.uncertain[name] > 0 || len(l.pending[name]) > 0 {
-			return Effects{} // the next time
+			return Effects{} // retry in the next pass
 		}
 		now := h.cfg.Now()
 		gone := l.machine.Expired(now, name, offsets)
@@ -100,8 +101,8 @@ func (h *Host) retainGroup(name string) (forgotten int) {
 	return forgotten
 }
 
-// orphans are offsets of topics that are gone. Nobody can ask for them, so there is no hurry; but a topic that is not known
-// here may be too new for what this node knows of the cluster. The caller holds mu.
+// orphans returns the offsets of deleted topics that are older than the retention. They are unreachable, so there is no
+// hurry, and an unknown topic may just be newer than this node's metadata. The caller holds mu.
 func (h *Host) orphans(now time.Time, offsets []Offset) (gone []int) {
 	for i, o := range offsets {
 		if o.Topic == "" && now.UnixMilli()-o.Time >= h.opts.OffsetRetention.Milliseconds() {
@@ -111,7 +112,7 @@ func (h *Host) orphans(now time.Time, offsets []Offset) (gone []int) {
 	return gone
 }
 
-// forget forgets offsets unless they have changed since they were looked at.
+// forget deletes offsets unless they have been committed again since they were read.
 func forget(group string, progress []Progress, which []int) item {
 	i := item{group: group, done: func(error) {}}
 	for _, n := range which {

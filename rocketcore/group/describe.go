@@ -8,18 +8,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Listed is a line of a list of groups.
+// Listed is one entry of a group listing.
 type Listed struct {
 	Group        string
 	ProtocolType string
 	State        State
-	Consumer     bool // of the consumer protocol (KIP-848)
+	Consumer     bool // a consumer protocol group (KIP-848)
 	Share        bool // a share group (KIP-932)
-	Members      int  // those that the coordinator assigns to
-	Consumers    int  // those that share queues by themselves
+	Members      int  // number of Kafka members
+	Consumers    int  // number of RocketMQ consumers
 }
 
-// share notes how many consumers a group has. One that has no others is as stable as they are.
+// setConsumers sets the number of RocketMQ consumers. A group that has only those is Stable.
 func (l *Listed) share(consumers int) {
 	l.Consumers = consumers
 	if consumers > 0 && (l.State == Empty || l.State == Dead) {
@@ -27,7 +27,7 @@ func (l *Listed) share(consumers int) {
 	}
 }
 
-// List returns the groups in the given states, all if there are none given, by name.
+// List returns the groups in the given states, or all groups if states is empty, ordered by name.
 func (m *Machine) List(states []State) []Listed {
 	var out []Listed
 	for _, g := range m.sorted() {
@@ -46,18 +46,18 @@ func (g *group) listed() Listed {
 	return l
 }
 
-// Described is everything that is told of a group.
+// Described is the full description of a group.
 type Described struct {
 	Listed
-	Generation int32  // or the epoch of a consumer group
-	Assigned   int32  // the epoch for which a consumer group was last shared out
-	Protocol   string // while Stable; of a consumer group its assignor
+	Generation int32  // or the group epoch of a consumer group
+	Assigned   int32  // assignment epoch of a consumer group
+	Protocol   string // set while Stable; for a consumer group, its assignor
 	Leader     string
 	Members    []DescribedMember
 	Consumers  []Consumer
 }
 
-// DescribedMember is what is told of a member. Metadata is there while the group is Stable.
+// DescribedMember describes a member. Metadata is set while the group is Stable.
 type DescribedMember struct {
 	ID, Instance         string
 	ClientID, ClientHost string
@@ -65,17 +65,17 @@ type DescribedMember struct {
 	*Subscriber
 }
 
-// Subscriber is what is told of a member of a consumer group besides.
+// Subscriber holds the additional description of a consumer group member.
 type Subscriber struct {
 	Epoch       int32
 	Rack        string
 	Topics      []string
 	Regex       string
-	Classic     bool // it speaks the classic protocol
+	Classic     bool // uses the classic protocol
 	Has, Target []message.Queue
 }
 
-// Describe tells of a group; false if there is none.
+// Describe describes a group, or returns false if it does not exist.
 func (m *Machine) Describe(name string) (Described, bool) {
 	g := m.groups[name]
 	if g == nil {
@@ -117,8 +117,8 @@ func (c *consumerGroup) describe() Described {
 	return d
 }
 
-// List lists the groups in the given states, all if none are given: those that have members or had, and those that have
-// nothing but offsets, which count as empty.
+// List lists the groups in the given states, or all groups if states is empty. It includes groups that have or had
+// members, and groups that have only offsets, which count as Empty.
 func (h *Host) List(states []State) ([]Listed, error) {
 	var out []Listed
 	err := h.with(func(l *leadership) {
@@ -141,8 +141,8 @@ func (h *Host) List(states []State) ([]Listed, error) {
 	return out, err
 }
 
-// Describe tells of a group; ErrUnknownGroup with a description of a dead one, if there is none. ErrLoading says that it may have consumers of
-// which the coordinator has not heard yet.
+// Describe describes a group. For an unknown group it returns ErrUnknownGroup and a Dead description. ErrLoading means
+// that the group may have RocketMQ consumers that the coordinator has not learned of yet.
 func (h *Host) Describe(name string) (Described, error) {
 	var d Described
 	var clients *gathered

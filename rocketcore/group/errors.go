@@ -2,54 +2,54 @@ package group
 
 import "errors"
 
-// Errors of the coordinator; each is one sentence. The front maps them to Kafka's codes in its one place.
+// Coordinator errors. The Kafka front maps them to error codes.
 var (
-	// ErrInvalidGroup says that a request names no group, or one whose name is too long.
-	ErrInvalidGroup = errors.New("the group's name is empty or too long")
-	// ErrInvalidSessionTimeout says that a session time-out lies outside of what is allowed.
-	ErrInvalidSessionTimeout = errors.New("the session time-out is outside of the allowed range")
-	// ErrUnknownGroup says that there is no such group.
-	ErrUnknownGroup = errors.New("there is no such group")
-	// ErrUnknownMember says that the group has no such member: it forgets its id and joins anew.
-	ErrUnknownMember = errors.New("the group has no such member")
-	// ErrMemberIDRequired says that a new member must join once more, with the id that it was given (KIP-394).
-	ErrMemberIDRequired = errors.New("the member must join again with the id it was given")
-	// ErrFencedInstance says that another process has taken the place of this static member (KIP-345).
-	ErrFencedInstance = errors.New("another member with the same instance id has taken this one's place")
-	// ErrIllegalGeneration says that the member speaks of a generation that is not the group's present one.
-	ErrIllegalGeneration = errors.New("the generation is not the group's present one")
-	// ErrRebalanceInProgress says that the group waits for its members to join again.
-	ErrRebalanceInProgress = errors.New("the group is rebalancing")
-	// ErrInconsistentProtocol says that a member's protocols don't go with those of the group's other members.
-	ErrInconsistentProtocol = errors.New("the member's protocols do not go with those of the group")
-	// ErrFencedEpoch says that a member of a consumer group is not at its epoch: it gives everything up and joins anew.
-	ErrFencedEpoch = errors.New("the member epoch is not the member's present one")
-	// ErrStaleEpoch says that a member of a consumer group has yet to hear of its epoch, and then tries again.
-	ErrStaleEpoch = errors.New("the member epoch is stale")
-	// ErrUnreleasedInstance says that another process is still there with the instance id of this static member.
-	ErrUnreleasedInstance = errors.New("the instance id is still used by another member")
-	// ErrUnsupportedAssignor says that the group's coordinator has no such assignor.
-	ErrUnsupportedAssignor = errors.New("there is no such assignor")
-	// ErrInvalidRegex says that a subscription's regular expression can't be read (RE2).
-	ErrInvalidRegex = errors.New("the regular expression is not valid")
-	// ErrGroupFull says that the group takes no further member.
-	ErrGroupFull = errors.New("the group has as many members as it may")
-	// ErrTooManyGroups says that the coordinator takes no further group.
-	ErrTooManyGroups = errors.New("the coordinator has as many groups as it may")
-	// ErrTooLarge says that what a member brings would make the group larger than it may be.
-	ErrTooLarge = errors.New("the group's metadata would be larger than allowed")
-	// ErrNonEmptyGroup says that the group has members, and so can't be deleted.
-	ErrNonEmptyGroup = errors.New("the group has members")
-	// ErrSubscribed says that members of the group are subscribed to the topic, so that its offsets must stay.
-	ErrSubscribed = errors.New("the group is subscribed to the topic")
+	// ErrInvalidGroup means that the group name is empty or too long.
+	ErrInvalidGroup = errors.New("group id is empty or too long")
+	// ErrInvalidSessionTimeout means that a session timeout is outside the allowed range.
+	ErrInvalidSessionTimeout = errors.New("session timeout is outside the allowed range")
+	// ErrUnknownGroup means that the group does not exist.
+	ErrUnknownGroup = errors.New("group not found")
+	// ErrUnknownMember means that the group has no such member. The client must reset its member id and rejoin.
+	ErrUnknownMember = errors.New("unknown member id")
+	// ErrMemberIDRequired means that a new member must rejoin with its assigned id (KIP-394).
+	ErrMemberIDRequired = errors.New("member must rejoin with the assigned member id")
+	// ErrFencedInstance means that another process has replaced this static member (KIP-345).
+	ErrFencedInstance = errors.New("static member was fenced by another member with the same instance id")
+	// ErrIllegalGeneration means that the member's generation is not the group's current one.
+	ErrIllegalGeneration = errors.New("illegal group generation")
+	// ErrRebalanceInProgress means that the group is waiting for its members to rejoin.
+	ErrRebalanceInProgress = errors.New("group is rebalancing")
+	// ErrInconsistentProtocol means that a member's protocols are incompatible with those of the other members.
+	ErrInconsistentProtocol = errors.New("member's protocols are incompatible with the group's")
+	// ErrFencedEpoch means that a consumer group member sent a wrong epoch. It must abandon its partitions and rejoin.
+	ErrFencedEpoch = errors.New("member epoch is fenced")
+	// ErrStaleEpoch means that a consumer group member must retry after it has received its current epoch.
+	ErrStaleEpoch = errors.New("member epoch is stale")
+	// ErrUnreleasedInstance means that another process still uses this static member's instance id.
+	ErrUnreleasedInstance = errors.New("instance id is still in use by another member")
+	// ErrUnsupportedAssignor means that the coordinator does not support the requested assignor.
+	ErrUnsupportedAssignor = errors.New("unsupported assignor")
+	// ErrInvalidRegex means that a subscription's regular expression is not valid RE2.
+	ErrInvalidRegex = errors.New("invalid regular expression")
+	// ErrGroupFull means that the group cannot accept another member.
+	ErrGroupFull = errors.New("group has reached its maximum size")
+	// ErrTooManyGroups means that the coordinator cannot accept another group.
+	ErrTooManyGroups = errors.New("coordinator has reached its maximum number of groups")
+	// ErrTooLarge means that a member's metadata would exceed the group's size limit.
+	ErrTooLarge = errors.New("group metadata exceeds the size limit")
+	// ErrNonEmptyGroup means that the group has members and cannot be deleted.
+	ErrNonEmptyGroup = errors.New("group is not empty")
+	// ErrSubscribed means that the group's members subscribe to the topic, so its offsets cannot be deleted.
+	ErrSubscribed = errors.New("group is subscribed to the topic")
 
-	// ErrFencedCoordinator says that another coordinator decides about the transaction by now.
-	ErrFencedCoordinator = errors.New("another coordinator decides about the transaction by now")
+	// ErrFencedCoordinator means that a newer transaction coordinator has taken over the transaction.
+	ErrFencedCoordinator = errors.New("transaction coordinator was fenced by a newer one")
 
-	// ErrLoading says that the coordinator is reading what is stored of its groups: the same request works in a moment.
-	ErrLoading = errors.New("the coordinator is loading its groups")
-	// ErrNotCoordinator says that this node does not coordinate the group, or no longer.
-	ErrNotCoordinator = errors.New("this node does not coordinate the group")
-	// ErrUnavailable says that the coordinator had to give up what it was doing; nothing that was promised is lost.
-	ErrUnavailable = errors.New("the coordinator is not available")
+	// ErrLoading means that the coordinator is loading its groups. The request can be retried shortly.
+	ErrLoading = errors.New("group coordinator is loading")
+	// ErrNotCoordinator means that this node is not, or is no longer, the group's coordinator.
+	ErrNotCoordinator = errors.New("this node is not the group coordinator")
+	// ErrUnavailable means that the coordinator had to abandon the request. No acknowledged state is lost.
+	ErrUnavailable = errors.New("group coordinator is not available")
 )

@@ -10,24 +10,24 @@ import (
 	"github.com/duolog/duolog/internal/ticks"
 )
 
-// Nodes are those that serve RocketMQ's clients, as a coordinator sees them. Its methods may be called from any goroutine.
+// Nodes gives a coordinator access to the nodes that serve RocketMQ clients. Its methods are safe for concurrent use.
 type Nodes interface {
-	// Serving lists those that live. It is fast.
+	// Serving lists the live nodes. It must be fast.
 	Serving() []int32
-	// Clients returns what has changed in a node's list of its clients since a place, or nothing after a while.
+	// Clients returns the changes of a node's client list after a cursor, or an empty result after a timeout.
 	Clients(ctx context.Context, node int32, after Place) (Changes, error)
 }
 
-// noNodes is a cluster without RocketMQ's clients.
+// noNodes is a cluster without RocketMQ clients.
 type noNodes struct{}
 
 func (noNodes) Serving() []int32 { return nil }
 
 func (noNodes) Clients(context.Context, int32, Place) (Changes, error) {
-	return Changes{}, errors.New("there is no such node")
+	return Changes{}, errors.New("unknown node")
 }
 
-// gathered are the clients that take part in a coordinator's groups, whichever node they are connected to.
+// clientCollector merges the clients of a coordinator's groups from all nodes.
 type gathered struct {
 	*Clients
 	nodes   Nodes
@@ -37,17 +37,17 @@ type gathered struct {
 	sources map[int32]*source // guarded by Clients.mu
 }
 
-// source is a node whose list is followed.
+// source is a node whose client list is being followed.
 type source struct {
 	stop  context.CancelFunc
 	since time.Time
-	read  bool // all of its clients are known; guarded by Clients.mu
+	read  bool // its full listing has been received; guarded by Clients.mu
 }
 
-// lookInterval is how often to see whether nodes have come or gone.
+// nodeScanInterval is how often the set of live nodes is checked.
 const lookInterval = time.Second
 
-// gather begins to follow the nodes' lists, until ctx ends.
+// gather follows the nodes' client lists until ctx is done.
 func gather(ctx context.Context, nodes Nodes, now func() time.Time, spawn func(func())) *gathered {
 	g := &gathered{Clients: NewClients(rand.Uint64()), nodes: nodes, now: now, ctx: ctx, spawn: spawn, sources: map[int32]*source{}}
 	g.look()
@@ -59,7 +59,7 @@ func gather(ctx context.Context, nodes Nodes, now func() time.Time, spawn func(f
 	return g
 }
 
-// look follows nodes that have come, and gives up those that are gone: their clients come to others.
+// scanNodes starts following new nodes and stops following dead ones, whose clients reconnect to other nodes.
 func (g *gathered) look() {
 	serving := g.nodes.Serving()
 	g.mu.Lock()
@@ -79,7 +79,7 @@ func (g *gathered) look() {
 	}
 }
 
-// follow keeps in step with a node's list.
+// follow tracks one node's client list.
 func (g *gathered) follow(ctx context.Context, node int32, s *source) {
 	defer s.stop()
 	f := NewFollower()
@@ -90,7 +90,7 @@ func (g *gathered) follow(ctx context.Context, node int32, s *source) {
 	g.Set(f.Leave()...)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	delete(g.sources, node) // the next look begins anew, if the node is back
+	delete(g.sources, node) // the next scan starts over if the node is back
 	g.changed.Notify()
 }
 
@@ -103,11 +103,11 @@ func (g *gathered) heard(s *source, whole bool) {
 	}
 }
 
-// absencePatience is how long the others wait for the clients of a node that seems to live and does not answer.
+// unresponsiveNodeTimeout is how long the coordinator waits for the client list of a live but unresponsive node.
 const absencePatience = 10 * time.Second
 
-// complete says that the clients of all nodes are known. Until then a coordinator that has just begun tells nobody of any: members that it has
-// not heard of yet would seem to be gone, and the others take their queues.
+// complete reports whether the clients of all nodes are known. Until then, a new coordinator publishes no clients:
+// members that it has not seen yet would appear departed, and others would take their queues.
 func (g *gathered) complete() bool {
 	serving := g.nodes.Serving()
 	g.mu.Lock()
@@ -120,7 +120,8 @@ func (g *gathered) complete() bool {
 	return true
 }
 
-// Clients returns what has changed since a place in the list of all clients that take part in the shard's groups, or nothing after a while.
+// Clients returns the changes after a cursor in the merged client list of the shard's groups, or an empty result after
+// a timeout.
 func (h *Host) Clients(ctx context.Context, after Place) (Changes, error) {
 	g, err := h.gathered()
 	if err != nil {

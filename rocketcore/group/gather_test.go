@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/internal/bubble"
 )
 
-// fakeNodes are nodes with clients. One that hangs seems to live and does not answer.
+// fakeNodes are nodes with clients. A hanging node is listed as live but does not respond.
 type fakeNodes struct {
 	mu      sync.Mutex
 	clients map[int32]*Clients
@@ -101,7 +101,8 @@ func (l *listener) want(t *testing.T, when, want string) {
 	}
 }
 
-// TestCoordinatorGathersClients: who follows a coordinator hears of the clients of all nodes at once, and loses nobody while coordinators change.
+// TestCoordinatorGathersClients: a follower of the coordinator receives the clients of all nodes together, and loses
+// none when the coordinator changes.
 func TestCoordinatorGathersClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := newFakeNodes(3)
@@ -127,7 +128,7 @@ func TestCoordinatorGathersClients(t *testing.T) {
 			t.Errorf("%+v, %v", consumers, err)
 		}
 
-		// The coordinator is lost. What was known holds, until the next one has heard of everybody.
+		// The coordinator is lost. The follower keeps its list until the next coordinator has synced with all nodes.
 		host.Close()
 		nodes.join(3, "c")
 		time.Sleep(time.Minute)
@@ -157,7 +158,7 @@ func TestCoordinatorGathersClients(t *testing.T) {
 		time.Sleep(2 * lookInterval)
 		l.want(t, "it is back", "a b d")
 
-		// One that seems to live and says nothing does not hold up the others for ever.
+		// A live but unresponsive node does not block the others forever.
 		host.Close()
 		nodes.set(func() { nodes.hangs[3] = true })
 		mu.Lock()
@@ -169,7 +170,7 @@ func TestCoordinatorGathersClients(t *testing.T) {
 	})
 }
 
-// TestAGroupThatIsNotKnownYet: before a coordinator has heard of the clients of every node, it says of no group that there is none.
+// TestUnknownGroupWhileSyncing: until a coordinator has the clients of every node, it never reports a group as unknown.
 func TestAGroupThatIsNotKnownYet(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := newFakeNodes(2)

@@ -9,23 +9,24 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// State is where a group stands; the names are those that tools show.
+// State is a group's state, named as in Kafka's tools.
 type State uint8
 
-// The states. A group is made Empty; Dead ones are not kept, they only appear in descriptions of groups that don't exist.
+// Group states. A new group is Empty. Dead groups are not stored; the state appears only in descriptions of unknown
+// groups.
 const (
-	Empty               State = iota // no members; it may have offsets
-	PreparingRebalance               // waits for its members to join
-	CompletingRebalance              // a generation has begun, its leader's assignment is awaited
-	Stable                           // every member has its assignment, or can have it
+	Empty               State = iota // no members; may have offsets
+	PreparingRebalance               // waiting for members to join
+	CompletingRebalance              // a generation has started; waiting for the leader's assignment
+	Stable                           // every member's assignment is available
 	Dead
-	Assigning   // of the consumer protocol: something has changed, and was not shared out yet
-	Reconciling // of the consumer protocol: members are on the way to what they shall have
+	Assigning   // consumer protocol: a new target assignment is pending
+	Reconciling // consumer protocol: members are converging on their targets
 )
 
 var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling"}
 
-// States are all states.
+// States yields all states.
 func States() iter.Seq[State] {
 	return func(yield func(State) bool) {
 		for s := range stateNames {
@@ -36,76 +37,77 @@ func States() iter.Seq[State] {
 	}
 }
 
-// String is the name that tools show.
+// String returns the name that tools show.
 func (s State) String() string { return stateNames[s] }
 
-// Protocol is a way to assign that a member offers, with its metadata for whoever assigns. Both are opaque here, but for
-// the topics of subscriptions (see subscribed).
+// Protocol is an assignment protocol that a member supports, with its metadata for the leader. Both are opaque to the
+// coordinator, except for the topics of a subscription (see subscribed).
 type Protocol struct {
 	Name     string
 	Metadata []byte
 }
 
-// group is one group. Owned by its machine.
+// group is one group. It is owned by its machine.
 //
-// Invariants: awaiting counts the members that wait for a JoinGroup answer, unsynced those whose SyncGroup is awaited;
-// leader is a member, or "" if there is none; bytes and offered sum up what members and pending members bring.
+// Invariants: awaiting counts the members that wait for a JoinGroup response, and unsynced those whose SyncGroup is
+// outstanding. leader is a member's id, or "" if there are no members. bytes and offered are totals over members and
+// pending members.
 type group struct {
 	m        *Machine
 	name     string
 	state    State
 	previous State
-	since    int64 // when it got into this state, ms
+	since    int64 // time of the last state change, in ms
 
-	protocolType string // "" as long as nobody joined
+	protocolType string // "" until the first member joins
 	protocol     string // chosen for this generation
 	generation   int32
 	leader       string
-	members      []*member // in the order in which they came
+	members      []*member // in join order
 	byID         map[string]*member
 	static       map[string]*member  // by instance id
-	pending      map[string]*pending // were told their id and have not come back with it (KIP-394)
-	offered      map[string]int      // how many members offer a protocol
+	pending      map[string]*pending // members that were given an id and have not rejoined with it (KIP-394)
+	offered      map[string]int      // number of members that support each protocol
 	awaiting     int
 	unsynced     int
 	bytes        int
 
 	joinTimer timer // ends PreparingRebalance
-	syncTimer timer // removes members that don't sync
-	// An empty group's first rebalance waits for more members: by steps of the initial delay, as long as new ones keep
-	// coming, while any of the rebalance time-out remains.
+	syncTimer timer // removes members that do not sync
+	// An empty group's first rebalance waits for more members. It is extended in steps of the initial delay while new
+	// members keep joining, up to the rebalance timeout.
 	initial   bool
 	newMember bool
 	step      time.Duration
 	remaining time.Duration
 
-	// consumer is there while the group follows the consumer protocol. It then has the members, and of what stands above only name, state, since,
-	// protocolType and bytes count.
+	// consumer is set while the group uses the consumer protocol. It then holds the members, and of the fields above
+	// only name, state, since, protocolType and bytes are used.
 	consumer *consumerGroup
-	leftover []string // members that have records from the time when it did
+	leftover []string // members whose records remain from the consumer protocol
 
 	topics subscription
-	stored bool   // a record of it exists, or will
-	number uint64 // of its last Write
+	stored bool   // a record exists or is being written
+	number uint64 // number of its last Write
 }
 
-// member is one member. Owned by its group.
+// member is a member of a classic group. It is owned by its group.
 type member struct {
-	id, instance         string // instance "" for a dynamic member
+	id, instance         string // instance is "" for a dynamic member
 	clientID, clientHost string
 	session, rebalance   time.Duration
 	protocols            []Protocol
 	assignment           []byte
-	held                 []message.Queue // what it had in a consumer group, from which it has not joined anew
+	held                 []message.Queue // partitions owned before a downgrade, until the member rejoins
 
-	join     Call // waits for an answer; 0: it does not
+	join     Call // the waiting JoinGroup; 0 if none
 	sync     Call
-	isNew    bool // does not know its id yet, so the session can't be kept up by heartbeats
+	isNew    bool // does not know its id yet, so it cannot send heartbeats
 	unsynced bool
-	timer    timer // session
+	timer    timer // session timeout
 }
 
-// pending is a member that was told its id.
+// pendingMember is a member that was given its id and has not rejoined yet.
 type pending struct {
 	timer timer
 	bytes int
@@ -127,12 +129,12 @@ func (g *group) enter(s State) {
 
 func (g *group) note(text string) { g.m.out.Notes = append(g.m.out.Notes, Note{g.name, clip(text)}) }
 
-// reply answers a call once everything is durable that was decided about the group up to now.
+// reply responds to a call once all earlier decisions about the group are durable.
 func (g *group) reply(c Call, body any) {
 	g.m.out.Replies = append(g.m.out.Replies, Reply{Call: c, After: g.number, Body: body})
 }
 
-// store has the group's record written as it is now.
+// store queues a write of the group's current record.
 func (g *group) store() {
 	w := Write{Group: g.name, Record: g.encode()}
 	for _, id := range g.leftover {
@@ -142,7 +144,7 @@ func (g *group) store() {
 	g.write(w)
 }
 
-// write has records written, in the order of the calls.
+// write queues records for writing, in call order.
 func (g *group) write(w Write) {
 	g.m.writes++
 	g.stored, g.number = true, g.m.writes
@@ -150,7 +152,7 @@ func (g *group) write(w Write) {
 	g.m.out.Writes = append(g.m.out.Writes, w)
 }
 
-// find checks that a member exists and, if it is a static one, that nobody has taken its place.
+// find returns a member, checking that a static member has not been fenced.
 func (g *group) find(id, instance string) (*member, error) {
 	if instance != "" {
 		switch owner := g.static[instance]; {
@@ -166,7 +168,7 @@ func (g *group) find(id, instance string) (*member, error) {
 	return nil, ErrUnknownMember
 }
 
-// memberCost is what a member takes besides its strings and bytes, in memory and in the record.
+// memberCost is a member's fixed overhead, in memory and in the record.
 const memberCost = 256
 
 func (mem *member) size() int {
@@ -181,7 +183,7 @@ func protocolBytes(protocols []Protocol) (n int) {
 	return n
 }
 
-// add takes a member in.
+// add adds a member.
 func (g *group) add(mem *member) {
 	if len(g.members) == 0 {
 		g.leader = mem.id
@@ -201,7 +203,7 @@ func (g *group) add(mem *member) {
 	}
 }
 
-// remove takes a member out. What it waits for is answered: it is unknown now, and joins anew if it is still there.
+// remove removes a member. Its waiting requests fail with ErrUnknownMember, so a live client rejoins.
 func (g *group) remove(mem *member) {
 	g.answerJoin(mem, Joined{Err: ErrUnknownMember})
 	g.answerSync(mem, Synced{Err: ErrUnknownMember})
@@ -221,7 +223,7 @@ func (g *group) remove(mem *member) {
 	}
 }
 
-// count adds what a member brings to the group's sums, or takes it off.
+// count adds a member to the group's totals, or subtracts it if sign is negative.
 func (g *group) count(mem *member, sign int) {
 	g.bytes += sign * mem.size()
 	for _, p := range mem.protocols {
@@ -231,7 +233,7 @@ func (g *group) count(mem *member, sign int) {
 	}
 }
 
-// change changes what a member brings.
+// change modifies a member and keeps the group's totals up to date.
 func (g *group) change(mem *member, change func()) {
 	g.count(mem, -1)
 	change()
@@ -253,7 +255,7 @@ func (g *group) removePending(id string) {
 	g.m.timers.stop(&p.timer)
 }
 
-// answerJoin answers a member's JoinGroup, if one waits.
+// replyJoin responds to a member's waiting JoinGroup, if any.
 func (g *group) answerJoin(mem *member, body Joined) {
 	if mem.join == 0 {
 		return
@@ -263,7 +265,7 @@ func (g *group) answerJoin(mem *member, body Joined) {
 	g.awaiting--
 }
 
-// answerSync answers a member's SyncGroup, if one waits.
+// replySync responds to a member's waiting SyncGroup, if any.
 func (g *group) answerSync(mem *member, body Synced) bool {
 	if mem.sync == 0 {
 		return false
@@ -285,10 +287,10 @@ func (g *group) setUnsynced(mem *member, unsynced bool) {
 	}
 }
 
-// renew begins a member's session anew.
+// renew restarts a member's session timer.
 func (g *group) renew(mem *member) { g.m.timers.set(&mem.timer, g.m.now.Add(mem.session)) }
 
-// rebalanceTimeout is the longest that any member wants.
+// rebalanceTimeout returns the longest rebalance timeout of any member.
 func (g *group) rebalanceTimeout() (longest time.Duration) {
 	for _, mem := range g.members {
 		longest = max(longest, mem.rebalance)
@@ -296,8 +298,8 @@ func (g *group) rebalanceTimeout() (longest time.Duration) {
 	return longest
 }
 
-// allJoined says that there is nobody left to wait for.
+// allJoined reports whether all members have joined and none is pending.
 func (g *group) allJoined() bool { return g.awaiting == len(g.members) && len(g.pending) == 0 }
 
-// nextGeneration counts; a group that lives to see the last number begins anew.
+// nextGeneration increments the generation, wrapping to 1.
 func (g *group) nextGeneration() { g.generation = nextEpoch(g.generation) }

@@ -8,8 +8,8 @@ type Heartbeat struct {
 	Generation              int32
 }
 
-// Heartbeat renews a member's session. ErrRebalanceInProgress tells the member to join again; the session is renewed all
-// the same.
+// Heartbeat renews a member's session. ErrRebalanceInProgress means that the member must rejoin; its session is still
+// renewed.
 func (m *Machine) Heartbeat(now time.Time, h *Heartbeat) error {
 	m.now = now
 	if err := checkName(h.Group); err != nil {

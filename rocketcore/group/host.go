@@ -13,29 +13,29 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Config says whose groups a Host coordinates.
+// Config configures a Host.
 type Config struct {
 	Keeper  Keeper
 	Options Options
-	// Nodes serve RocketMQ's clients, which take part in the groups, too. nil: there are none.
+	// Nodes provides the RocketMQ clients, which are group members too. nil: there are none.
 	Nodes Nodes
-	// Topic names a topic as Kafka clients know it, if they can; false if there is none with this id.
+	// Topic returns a topic's name, preferring its Kafka name, or false if the id is unknown.
 	Topic func(message.TopicID) (string, bool)
-	// Topics are all topics as they are now. nil: consumer groups find none.
+	// Topics returns the current topics. nil: consumer groups see no topics.
 	Topics func() Topics
-	// Setting returns what is set on a group, "" if nothing is. nil: nothing is set on any.
+	// Setting returns a group's config override, or "" if it has none. nil: no group has overrides.
 	Setting func(group, name string) string
 	Now     func() time.Time // default time.Now
 	Logger  *slog.Logger
 	Metrics *metrics.Registry // may be nil
 }
 
-// Host coordinates the groups of one shard while this node leads it. It gives a Machine what it lacks: a clock, a store,
-// and goroutines that wait for both. All methods may be called from any goroutine.
+// Host coordinates the groups of one shard while this node leads it. It runs a Machine with a clock, storage, and
+// goroutines that wait for both. All methods are safe for concurrent use.
 //
-// What the machine decides is stored in the order in which it was decided, many decisions with one write; answers wait as
-// long as the machine says. When a write fails or leadership ends, the machine is thrown away: who waits is told to look
-// for the coordinator again, and what is stored is what counts.
+// The machine's decisions are stored in order, batched into few writes, and each reply waits for the write that the
+// machine names. When a write fails or leadership ends, the machine is discarded: waiting requests get an error that
+// makes clients find the coordinator again, and the stored state is authoritative.
 type Host struct {
 	cfg      Config
 	log      *slog.Logger
@@ -43,30 +43,30 @@ type Host struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	tasks    sync.WaitGroup
-	reload   notify.Signal // groups that could not be loaded shall be now
-	rearm    notify.Signal // the next deadline may have moved
-	queued   notify.Signal // there is something to store
+	reload   notify.Signal // retry a failed load now
+	rearm    notify.Signal // the next deadline may have changed
+	queued   notify.Signal // there are items to store
 
-	mu      sync.Mutex // guards what follows; never held during a wait
+	mu      sync.Mutex // guards the fields below; never held while waiting
 	opts    Options
-	leading *leadership // nil while this node does not lead the shard, or has not loaded its groups
+	leading *leadership // nil unless this node leads the shard and has loaded its groups
 }
 
-// leadership is the time for which this node decides with one machine: from the moment at which the groups are loaded to the one at which the machine is
-// thrown away. Guarded by Host.mu, but for ctx.
+// leadership is the lifetime of one machine, from loading the groups until the machine is discarded. Except for ctx, it
+// is guarded by Host.mu.
 type leadership struct {
 	term    uint64
 	machine *Machine
 	clients *gathered
-	ctx     context.Context // ends with it
+	ctx     context.Context // canceled when the machine is discarded
 	end     context.CancelCauseFunc
 
 	calls     map[Call]waiting
 	lastCall  Call
-	held      []Reply // wait for a Write that is not durable yet
+	held      []Reply // replies that wait for a Write to become durable
 	durable   uint64  // Writes up to this number are durable
-	queue     []item  // to be stored
-	storing   bool    // the items before queue are on their way
+	queue     []item  // items to store
+	storing   bool    // a write of earlier items is in flight
 	uncertain map[string]int
 
 	pending map[string]map[int64]*pendingOffsets // by group and producer
@@ -74,7 +74,7 @@ type leadership struct {
 	locks   *LockTables
 }
 
-// reloadInterval is the time until a Host tries again to load groups; requests make it try at once.
+// reloadInterval is the retry interval for loading groups. A request triggers an immediate retry.
 const reloadInterval = time.Second
 
 // Open starts a Host. It loads the groups as soon as this node leads the shard.
@@ -102,14 +102,13 @@ func Open(cfg Config) (*Host, error) {
 	return h, nil
 }
 
-// Close stops the Host. Requests that wait are told that this node is not the coordinator.
+// Close stops the Host. Waiting requests fail with ErrNotCoordinator.
 func (h *Host) Close() {
 	h.stop()
 	h.tasks.Wait()
 }
 
-// Configure changes the options of a Host that runs. Members that are there stay, and what waits goes on waiting as long as it
-// was told to.
+// Configure changes the options of a running Host. Existing members and running timers are not affected.
 func (h *Host) Configure(o Options) {
 	h.mu.Lock()
 	h.opts = o.WithDefaults()
@@ -120,22 +119,22 @@ func (h *Host) Configure(o Options) {
 	h.rearm.Notify()
 }
 
-// options are what the Host goes by now.
+// options returns the current options.
 func (h *Host) options() Options {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.opts
 }
 
-// Keeper is the shard that keeps the groups.
+// Storage returns the shard that stores the groups.
 func (h *Host) Keeper() Keeper { return h.cfg.Keeper }
 
-// soon is the shortest wait for a deadline. Timers that are due when they are set are run by whoever looks at them, and two of
-// these at one moment of a test's own time bring the race detector down (go1.26).
+// minTimerWait is the shortest timer duration. A timer that is already due when set runs on any goroutine that inspects
+// it, and two of those at the same synctest instant crash the race detector (go1.26).
 const soon = time.Nanosecond
 
-// coordinate decides for the groups until ctx ends, which is when this node's leadership of the shard does. Groups whose machine was thrown
-// away before are loaded anew.
+// coordinate runs the groups until ctx is done, which happens when this node loses the shard's leadership. It reloads
+// the groups whenever the machine is discarded.
 func (h *Host) coordinate(ctx context.Context, term uint64) {
 	clients := gather(ctx, h.cfg.Nodes, h.cfg.Now, h.tasks.Go)
 	for ctx.Err() == nil {
@@ -145,7 +144,7 @@ func (h *Host) coordinate(ctx context.Context, term uint64) {
 			continue
 		}
 		if ctx.Err() == nil {
-			h.log.Warn("groups could not be loaded", "err", err)
+			h.log.Warn("cannot load groups", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -155,7 +154,7 @@ func (h *Host) coordinate(ctx context.Context, term uint64) {
 	}
 }
 
-// fire fires the deadlines of a machine until that is thrown away, at the latest when ctx ends.
+// fire runs a machine's timers until the machine is discarded or ctx is done.
 func (h *Host) fire(ctx context.Context, l *leadership) {
 	defer h.finish(l, ErrNotCoordinator)
 	deadline := time.NewTimer(soon)
@@ -187,7 +186,7 @@ func (h *Host) fire(ctx context.Context, l *leadership) {
 	}
 }
 
-// next is the machine's next deadline.
+// next returns the machine's next deadline.
 func (h *Host) next() (time.Time, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -201,10 +200,10 @@ func (h *Host) tick() {
 	h.decide(func(l *leadership) Effects { return l.machine.Tick(h.cfg.Now()) })
 }
 
-// loadTimeout bounds the wait for what was committed before this leadership.
+// loadTimeout limits the wait for entries committed in earlier terms.
 const loadTimeout = 10 * time.Second
 
-// load makes a machine from what is stored.
+// load builds a machine from the stored records.
 func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
@@ -216,7 +215,7 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 	now := h.cfg.Now()
 	err := h.cfg.Keeper.Records(func(name string, record []byte) error {
 		if err := l.machine.Load(now, name, record); err != nil {
-			h.log.Error("the record of a group can't be read; its members will join anew", "err", err)
+			h.log.Error("cannot decode group record; members will rejoin", "err", err)
 		}
 		return nil
 	})
@@ -224,7 +223,7 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 		err = h.cfg.Keeper.Pending(func(name string, producerID int64, record []byte) error {
 			p, err := decodePending(producerID, record)
 			if err != nil {
-				h.log.Error("offsets of a transaction can't be read and are lost", "group", clip(name), "producer", producerID, "err", err)
+				h.log.Error("cannot decode pending transactional offsets; discarding them", "group", clip(name), "producer", producerID, "err", err)
 				return nil
 			}
 			l.setPending(name, p)
@@ -234,7 +233,7 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 	if err == nil {
 		err = h.cfg.Keeper.Members(func(name, member string, record []byte) error {
 			if err := l.machine.LoadMember(now, name, member, record); err != nil {
-				h.log.Error("the record of a member can't be read; it will join anew", "err", err)
+				h.log.Error("cannot decode group member record; member will rejoin", "err", err)
 			}
 			return nil
 		})
@@ -242,28 +241,28 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 	if err == nil {
 		err = h.cfg.Keeper.Locks(func(name string, record []byte) error {
 			if err := l.locks.Load(name, record); err != nil {
-				h.log.Error("queue locks can't be read; another member may take a queue early", "group", clip(name), "err", err)
+				h.log.Error("cannot decode queue locks; another member may acquire a queue early", "group", clip(name), "err", err)
 			}
 			return nil
 		})
 	}
 	if err == nil {
-		err = ctx.Err() // another node leads by now
+		err = ctx.Err() // leadership may have been lost meanwhile
 	}
 	if err != nil {
 		return nil, err
 	}
 	h.counters.loads.Inc()
-	h.log.Info("coordinating groups", "groups", l.machine.Len(), "term", term)
+	h.log.Info("group coordinator loaded", "groups", l.machine.Len(), "term", term)
 	l.ctx, l.end = context.WithCancelCause(h.ctx)
 	h.mu.Lock()
-	l.machine.opts, h.leading = h.opts, l // they may have changed meanwhile; from here on the machine needs mu
+	l.machine.opts, h.leading = h.opts, l // the options may have changed meanwhile; from here on, mu guards the machine
 	h.mu.Unlock()
 	h.decide(func(l *leadership) Effects { return l.machine.Settle(now) })
 	return l, nil
 }
 
-// finish throws the machine away and tells who waits why.
+// finish discards the machine and fails all waiting calls with cause.
 func (h *Host) finish(l *leadership, why error) {
 	h.mu.Lock()
 	if h.leading != l {
@@ -280,14 +279,14 @@ func (h *Host) finish(l *leadership, why error) {
 		i.done(why)
 	}
 	if !errors.Is(why, ErrNotCoordinator) {
-		h.log.Warn("groups are loaded anew", "err", why)
+		h.log.Warn("reloading groups after failure", "err", why)
 	}
 }
 
-// Leads says that this node coordinates the shard's groups now.
+// Leads reports whether this node currently coordinates the shard's groups.
 func (h *Host) Leads() bool { return h.with(func(*leadership) {}) == nil }
 
-// absent says why there is no machine: this node does not lead, or has not loaded yet.
+// absent returns the reason why there is no machine: this node is not the leader, or is still loading.
 func (h *Host) absent() error {
 	h.reload.Notify()
 	if _, leads := h.cfg.Keeper.Leadership(); leads && h.ctx.Err() == nil {
@@ -296,7 +295,7 @@ func (h *Host) absent() error {
 	return ErrNotCoordinator
 }
 
-// decide lets the machine decide, and sees to what follows. It returns an error if there is no machine.
+// decide runs a decision on the machine and processes its effects. It returns an error if there is no machine.
 func (h *Host) decide(decide func(l *leadership) Effects) error {
 	h.mu.Lock()
 	l := h.leading
@@ -328,7 +327,7 @@ func (h *Host) decide(decide func(l *leadership) Effects) error {
 	return nil
 }
 
-// reply answers a call. Channels of answers have room for it.
+// reply completes a call. It never blocks, because result channels are buffered.
 func (l *leadership) reply(r Reply) {
 	c := l.calls[r.Call]
 	delete(l.calls, r.Call)

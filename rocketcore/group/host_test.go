@@ -18,7 +18,7 @@ import (
 
 var orders = message.TopicID{1}
 
-// openHost opens a host on a keeper, with sessions and delays as they are by default.
+// openHost opens a host on a fake storage, with default sessions and delays.
 func openHost(t *testing.T, k *fakeKeeper, o Options) *Host {
 	t.Helper()
 	h, err := Open(Config{Keeper: k, Options: o, Topic: func(id message.TopicID) (string, bool) { return "orders", id == orders }})
@@ -29,20 +29,20 @@ func openHost(t *testing.T, k *fakeKeeper, o Options) *Host {
 	return h
 }
 
-// worker is a member that does what Kafka's clients do.
+// worker is a member that behaves like a Kafka client.
 type worker struct {
 	t      *testing.T
 	name   string
 	static bool
 	where  func() *Host // finds the coordinator
-	shares []Assignment // to be brought with the next sync
+	shares []Assignment // assignments to send with the next sync
 
 	mu         sync.Mutex
 	id         string
 	generation int32
 	assignment string
 	joins      int
-	lost       int // times its id was not known any more
+	lost       int // number of times its member id was unknown
 }
 
 func (w *worker) set(change func()) {
@@ -64,7 +64,7 @@ func (w *worker) instance() string {
 	return ""
 }
 
-// run joins, syncs and beats until ctx ends.
+// run joins, syncs and sends heartbeats until ctx is done.
 func (w *worker) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if w.join(ctx) && w.sync(ctx) {
@@ -109,7 +109,7 @@ func (w *worker) join(ctx context.Context) bool {
 	return false
 }
 
-// shares gives each member its place among all.
+// shares assigns each member its index among all members.
 func shares(members []JoinedMember) (out []Assignment) {
 	slices.SortFunc(members, func(a, b JoinedMember) int { return strings.Compare(a.ID, b.ID) })
 	for i, m := range members {
@@ -138,7 +138,7 @@ func (w *worker) react(err error) {
 	}
 }
 
-// beat returns when the member must join again.
+// beat sends heartbeats until the member must rejoin.
 func (w *worker) beat(ctx context.Context) {
 	for ctx.Err() == nil {
 		w.pause(ctx, 3*time.Second)
@@ -151,7 +151,7 @@ func (w *worker) beat(ctx context.Context) {
 	}
 }
 
-// crew starts workers and stops them one by one or all.
+// crew starts workers, and stops them individually or all together.
 type crew struct {
 	t       *testing.T
 	ctx     context.Context
@@ -189,7 +189,7 @@ func (c *crew) start(name string, static bool) *worker {
 	return w
 }
 
-// kill ends a worker without a word.
+// kill stops a worker without leaving the group.
 func (c *crew) kill(name string) { c.cancels[name]() }
 
 func (c *crew) end() {
@@ -197,7 +197,7 @@ func (c *crew) end() {
 	c.running.Wait()
 }
 
-// mustShare checks that the workers named share the work among them.
+// mustShare checks that the named workers divide the work among themselves.
 func (c *crew) mustShare(names ...string) (generation int32) {
 	c.t.Helper()
 	seen := map[string]bool{}
@@ -245,8 +245,8 @@ func TestHostCoordinates(t *testing.T) {
 	})
 }
 
-// TestHostRestarts: the coordinator is thrown away at every moment of a rebalance, and comes back: the group ends in
-// order, its generations have only risen, and static and dynamic members have kept their ids.
+// TestHostRestarts restarts the coordinator at every moment of a rebalance. The group must become stable, its
+// generations must only increase, and static and dynamic members must keep their ids.
 func TestHostRestarts(t *testing.T) {
 	for at := time.Duration(0); at < 13*time.Second; at += 300 * time.Millisecond {
 		t.Run(at.String(), func(t *testing.T) {
@@ -281,7 +281,7 @@ func TestHostRestarts(t *testing.T) {
 	}
 }
 
-// TestAnswersWaitForTheStore: nobody hears of a generation or an assignment before it is durable.
+// TestRepliesWaitForStorage: no member learns a generation or assignment before it is durable.
 func TestAnswersWaitForTheStore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -321,7 +321,7 @@ func TestAnswersWaitForTheStore(t *testing.T) {
 		var synced, again Synced
 		done = wait(func() { synced = sync() })
 		pending(done)
-		more := wait(func() { again = sync() }) // the group is stable already, but not on disk
+		more := wait(func() { again = sync() }) // the group is Stable in memory, but not yet on disk
 		pending(more)
 		if err := h.Heartbeat(&Heartbeat{Group: "g", Member: joined.Member, Generation: 1}); err != nil {
 			t.Errorf("a heartbeat meanwhile: %v", err)
@@ -335,7 +335,7 @@ func TestAnswersWaitForTheStore(t *testing.T) {
 	})
 }
 
-// TestStoreFails: what could not be stored is forgotten by all, and the group goes on from what is stored.
+// TestStoreFails: state that could not be stored is discarded, and the group continues from the stored state.
 func TestStoreFails(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -363,8 +363,8 @@ func TestStoreFails(t *testing.T) {
 	})
 }
 
-// TestLeadershipMoves: a coordinator that does not lead any more says so, and stores nothing; when it leads again, it
-// knows what another one has stored meanwhile.
+// TestLeadershipMoves: a deposed coordinator returns ErrNotCoordinator and stores nothing. When it leads again, it sees
+// what another coordinator stored meanwhile.
 func TestLeadershipMoves(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -376,7 +376,7 @@ func TestLeadershipMoves(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.mustShare("a")
 
-		// The old leader has not noticed yet: what it decides is stored nowhere.
+		// The old leader has not noticed yet; its decisions are not stored.
 		k.replace(2)
 		id, gen, _ := c.all["a"].get()
 		l, _ := one.Leave(&Leave{Group: "g", Members: []Leaving{{Member: id}}}).Wait(t.Context(), nil)
@@ -401,7 +401,7 @@ func TestLeadershipMoves(t *testing.T) {
 	})
 }
 
-// TestLoading: until the groups are loaded, requests are told to come again.
+// TestLoading: requests fail with ErrLoading until the groups are loaded.
 func TestLoading(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -418,14 +418,14 @@ func TestLoading(t *testing.T) {
 		if _, err := h.List(nil); !errors.Is(err, ErrLoading) {
 			t.Errorf("%v", err)
 		}
-		synctest.Wait() // the request has made it look again
+		synctest.Wait() // the request has triggered another load
 		if _, err := h.List(nil); err != nil {
 			t.Errorf("%v", err)
 		}
 	})
 }
 
-// TestClose: whoever waits is sent elsewhere.
+// TestClose: waiting requests fail with ErrNotCoordinator.
 func TestClose(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()

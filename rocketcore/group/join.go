@@ -17,20 +17,20 @@ type Join struct {
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
 	ProtocolType     string
-	Protocols        []Protocol // the first of a name counts
+	Protocols        []Protocol // of duplicate names, the first is used
 	Reason           string
 
-	// See are the topics that there are.
+	// Metadata holds the cluster's topics.
 	See Topics
-	// NewID is what a new member's id ends with: nobody ever had it before.
+	// NewID is the unique suffix for a new member's id.
 	NewID string
-	// KnowsRequired says that the client understands ErrMemberIDRequired (version 4).
+	// KnowsRequired means that the client supports ErrMemberIDRequired (version 4).
 	KnowsRequired bool
-	// KnowsSkip says that a leader can be told not to assign (version 9, KIP-814).
+	// KnowsSkip means that the client, as leader, can skip the assignment (version 9, KIP-814).
 	KnowsSkip bool
 }
 
-// Joined answers a Join. With an error, only Member holds something: the member's id, or its new one.
+// Joined is the result of a Join. On error, only Member is set: the member's existing or newly assigned id.
 type Joined struct {
 	Err          error
 	Member       string
@@ -38,18 +38,18 @@ type Joined struct {
 	ProtocolType string
 	Protocol     string
 	Leader       string
-	Skip         bool // the leader shall not assign
+	Skip         bool // the leader must skip the assignment
 	Members      []JoinedMember
 }
 
-// JoinedMember is what the leader is told of a member: enough to assign.
+// JoinedMember is the member information that the leader needs for the assignment.
 type JoinedMember struct {
 	ID, Instance string
 	Metadata     []byte
 }
 
-// Join lets a member in, or back in for the next generation. The answer comes when everybody has joined, or at once if
-// there is nothing to wait for. The machine keeps j.Protocols.
+// Join adds a member, or rejoins it for the next generation. The reply is sent when all members have joined, or
+// immediately if no rebalance is needed. The machine retains j.Protocols.
 func (m *Machine) Join(now time.Time, call Call, j *Join) Effects {
 	m.now = now
 	refuse := func(err error) Effects {
@@ -80,7 +80,7 @@ func (m *Machine) Join(now time.Time, call Call, j *Join) Effects {
 	return m.take()
 }
 
-// maxProtocols bounds the protocols that a member may offer; clients offer one to four.
+// maxProtocols limits the protocols of one member. Real clients send one to four.
 const maxProtocols = 256
 
 func (m *Machine) checkJoin(j *Join) error {
@@ -109,7 +109,7 @@ func (m *Machine) checkJoin(j *Join) error {
 	return nil
 }
 
-// joining follows the order of checks of Kafka's GroupMetadataManager.classicGroupJoin.
+// classicJoin runs its checks in the order of Kafka's GroupMetadataManager.classicGroupJoin.
 func (g *group) joining(call Call, j *Join) {
 	if !g.hasPlace(j.Member) {
 		g.turnAway(call, j)
@@ -129,8 +129,8 @@ func (g *group) joining(call Call, j *Join) {
 	}
 }
 
-// hasPlace says whether a member can be let in as far as their number goes. While members join, those count that have done
-// so already: if the limit was lowered, the last ones stay outside.
+// hasCapacity reports whether the group's size limit admits a member. During a rebalance only members that have already
+// joined count, so after the limit is lowered the last ones are rejected.
 func (g *group) hasPlace(id string) bool {
 	mem, limit := g.byID[id], g.m.opts.MaxMembers
 	switch g.state {
@@ -145,7 +145,7 @@ func (g *group) hasPlace(id string) bool {
 func (g *group) turnAway(call Call, j *Join) {
 	g.reply(call, Joined{Err: ErrGroupFull})
 	if mem := g.byID[j.Member]; mem != nil {
-		g.note("member " + mem.id + " is turned away: the group is full")
+		g.note("member " + mem.id + " rejected: group is full")
 		g.remove(mem)
 		g.completeIfJoined()
 	} else if g.pending[j.Member] != nil {
@@ -154,8 +154,8 @@ func (g *group) turnAway(call Call, j *Join) {
 	}
 }
 
-// joinNew lets a dynamic member in that has no id yet: clients that understand it come back with the id they get, so that
-// one whose answer was lost does not join twice (KIP-394).
+// joinNew handles a dynamic member without an id. Clients that support it must rejoin with the assigned id, so that a
+// lost response does not create a duplicate member (KIP-394).
 func (g *group) joinNew(call Call, j *Join) {
 	id := j.ClientID + "-" + j.NewID
 	if !j.KnowsRequired {
@@ -175,7 +175,7 @@ func (g *group) joinPending(call Call, j *Join) {
 	g.letIn(call, j, j.Member)
 }
 
-// letIn makes a member of who was none.
+// addJoiner adds a new member from its JoinGroup request.
 func (g *group) letIn(call Call, j *Join, id string) {
 	mem := &member{
 		id: id, instance: j.Instance, clientID: j.ClientID, clientHost: j.ClientHost, session: j.SessionTimeout,
@@ -183,7 +183,7 @@ func (g *group) letIn(call Call, j *Join, id string) {
 	}
 	if g.bytes+mem.size() > g.m.opts.MaxGroupBytes {
 		g.reply(call, Joined{Err: ErrGroupFull})
-		g.completeIfJoined() // it was pending
+		g.completeIfJoined() // the rebalance may have been waiting for this pending member
 		return
 	}
 	if len(g.members) == 0 {
@@ -193,12 +193,12 @@ func (g *group) letIn(call Call, j *Join, id string) {
 		g.newMember = true
 	}
 	g.add(mem)
-	// Whoever does not know its id yet sends no heartbeats, and that its connection is gone is not seen here.
+	// A member without an id sends no heartbeats, and the machine does not see closed connections.
 	g.m.timers.set(&mem.timer, g.m.now.Add(g.m.opts.NewMemberJoinTimeout))
 	g.rebalance("new member " + id + because(j.Reason))
 }
 
-// because is what a client gives as its reason, for a note.
+// reasonSuffix formats a client-supplied reason for a note.
 func because(reason string) string {
 	if reason == "" {
 		return ""
@@ -206,10 +206,10 @@ func because(reason string) string {
 	return ": " + clip(reason)
 }
 
-// clip keeps short what clients say, ids among it.
+// clip truncates client-supplied strings, such as ids.
 func clip(s string) string { return text.Short(s, text.MaxName) }
 
-// rejoin serves a member that is there already.
+// rejoin serves an existing member.
 func (g *group) rejoin(call Call, j *Join) {
 	mem, err := g.find(j.Member, j.Instance)
 	if err != nil {
@@ -219,18 +219,18 @@ func (g *group) rejoin(call Call, j *Join) {
 	same := mem.offers(j.Protocols)
 	switch {
 	case g.state == CompletingRebalance && same, g.state == Stable && same && mem.id != g.leader:
-		// It did not get the answer, or nothing has changed that concerns the others. A leader that joins a stable group
-		// does so because it wants to assign anew.
+		// The member missed the response, or nothing has changed for the others. A leader that joins a stable group
+		// wants a new assignment, so it does not take this path.
 		g.reply(call, g.joined(mem))
 	case g.bytes+protocolBytes(j.Protocols)-protocolBytes(mem.protocols) > g.m.opts.MaxGroupBytes:
 		g.reply(call, Joined{Err: ErrTooLarge, Member: mem.id})
 	default:
 		g.update(mem, call, j)
-		g.rebalance("member " + mem.id + " joins again" + because(j.Reason))
+		g.rebalance("member " + mem.id + " rejoined" + because(j.Reason))
 	}
 }
 
-// update takes what a member says of itself now, and lets it wait. An earlier request of the same member is void.
+// update applies a member's JoinGroup request and parks it. It supersedes an earlier request of the same member.
 func (g *group) update(mem *member, call Call, j *Join) {
 	g.answerJoin(mem, Joined{Err: ErrRebalanceInProgress, Member: mem.id})
 	g.change(mem, func() { mem.protocols = j.Protocols })
@@ -239,7 +239,7 @@ func (g *group) update(mem *member, call Call, j *Join) {
 	g.awaiting++
 }
 
-// joined is the answer for a member of the present generation.
+// joined builds the result for a member of the current generation.
 func (g *group) joined(mem *member) Joined {
 	j := Joined{
 		Member: mem.id, Generation: g.generation, ProtocolType: g.protocolType, Protocol: g.protocol, Leader: g.leader,

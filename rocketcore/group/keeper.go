@@ -6,34 +6,35 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Keeper is the shard that keeps what a coordinator decides, as seen by its Host. All methods may be called from any
-// goroutine; those without a context are fast.
+// Storage is a Host's view of the shard that stores its groups. All methods are safe for concurrent use; those without
+// a context are fast.
 type Keeper interface {
-	// Leadership says under which term this node leads the shard; false if it does not.
+	// Leadership returns the term in which this node leads the shard, or false if it is not the leader.
 	Leadership() (term uint64, leads bool)
-	// Lead calls f in each term in which this node leads the shard, with a context that ends with that leadership. It returns when ctx ends.
+	// Lead calls f for each term in which this node leads the shard, with a context that is canceled when that
+	// leadership ends. It returns when ctx is done.
 	Lead(ctx context.Context, f func(ctx context.Context, term uint64))
-	// Barrier returns when everything is applied here that was committed anywhere.
+	// Barrier returns when all committed entries have been applied locally.
 	Barrier(ctx context.Context) error
-	// Records yields the groups' records.
+	// Records yields the group records.
 	Records(yield func(group string, record []byte) error) error
-	// Pending yields the records of offsets that wait for the end of a producer's transaction.
+	// Pending yields the records of pending transactional offsets.
 	Pending(yield func(group string, producerID int64, record []byte) error) error
-	// Members yields the records of members, which those of consumer groups have.
+	// Members yields the member records of consumer groups.
 	Members(yield func(group, member string, record []byte) error) error
-	// Locks yields the records of queue locks.
+	// Locks yields the queue lock records.
 	Locks(yield func(group string, record []byte) error) error
-	// Store makes the steps durable, in order, all of them or none, and returns when that is known. None are stored if the
-	// shard is led under another term than this one by then; the error is then ErrNotCoordinator. It returns when ctx ends.
+	// Store applies the steps atomically and in order, and returns when the outcome is known or ctx is done. If the
+	// shard's term has changed, nothing is stored and the error is ErrNotCoordinator.
 	Store(ctx context.Context, term uint64, steps []Step) error
 
-	// Flush stores what was taken without an answer.
+	// Flush stores the offsets that were committed without acknowledgement.
 	Flush(ctx context.Context) error
 	// Progress returns a group's offset in a queue.
 	Progress(group string, q message.Queue) (Progress, bool)
 	// GroupOffsets returns all of a group's offsets.
 	GroupOffsets(group string) []Progress
-	// HasOffsets says whether a group has offsets.
+	// HasOffsets reports whether a group has offsets.
 	HasOffsets(group string) bool
 	// Groups lists the groups that have offsets.
 	Groups() []string
@@ -42,47 +43,47 @@ type Keeper interface {
 // Progress is a committed offset.
 type Progress struct {
 	Queue       message.Queue
-	Offset      message.Offset // next to be consumed
-	LeaderEpoch int32          // as the client gave it; -1: unknown
+	Offset      message.Offset // the next offset to consume
+	LeaderEpoch int32          // as sent by the client; -1: unknown
 	Metadata    string
-	CommitTime  int64 // ms, by the log
+	CommitTime  int64 // log time in ms
 	Expires     int64 // Never, ByGroup, or a time in ms
 }
 
-// Step is one change that a Keeper stores: a PutRecord, DeleteRecord, PutMember, DeleteMember, PutPending, DeletePending, PutLocks,
-// DeleteLocks, PutProgress, ForgetProgress or ForgetGroup.
+// Step is one change that a Storage applies: a PutRecord, DeleteRecord, PutMember, DeleteMember, PutPending,
+// DeletePending, PutLocks, DeleteLocks, PutProgress, ForgetProgress or ForgetGroup.
 type Step interface{ bytes() int }
 
-// PutRecord stores a group's record in place of the last one.
+// PutRecord creates or replaces a group's record.
 type PutRecord struct {
 	Group  string
 	Record []byte
 }
 
-// DeleteRecord forgets a group's record.
+// DeleteRecord deletes a group's record.
 type DeleteRecord struct{ Group string }
 
-// PutPending stores the record of offsets that wait for the end of a producer's transaction, in place of the last one.
+// PutPending creates or replaces the record of a producer's pending transactional offsets.
 type PutPending struct {
 	Group      string
 	ProducerID int64
 	Record     []byte
 }
 
-// DeletePending forgets that record.
+// DeletePending deletes the record of a producer's pending transactional offsets.
 type DeletePending struct {
 	Group      string
 	ProducerID int64
 }
 
-// PutLocks stores the record of the locks that a group has in the queues of a shard, in place of the last one.
+// PutLocks creates or replaces the record of a group's queue locks in one shard.
 type PutLocks struct {
 	Group  string
 	Shard  int32
 	Record []byte
 }
 
-// DeleteLocks forgets that record, if there is one.
+// DeleteLocks deletes the record of a group's queue locks in one shard, if it exists.
 type DeleteLocks struct {
 	Group string
 	Shard int32
@@ -94,26 +95,26 @@ type PutProgress struct {
 	Progress Progress
 }
 
-// ForgetProgress forgets an offset, if it was committed at that time.
+// ForgetProgress deletes an offset if its commit time equals Time.
 type ForgetProgress struct {
 	Group string
 	Queue message.Queue
-	Time  int64 // ms; 0: whenever
+	Time  int64 // ms; 0 deletes unconditionally
 }
 
-// PutMember stores the record of a consumer group's member in place of the last one.
+// PutMember creates or replaces the record of a consumer group member.
 type PutMember struct {
 	Group string
 	MemberRecord
 }
 
-// DeleteMember forgets the record of a member.
+// DeleteMember deletes a member's record.
 type DeleteMember struct{ Group, Member string }
 
-// ForgetGroup forgets all of a group's offsets.
+// ForgetGroup deletes all of a group's offsets.
 type ForgetGroup struct{ Group string }
 
-// stepCost is what a step takes besides its strings and bytes.
+// stepCost is a step's fixed overhead in bytes.
 const stepCost = 64
 
 func (s PutRecord) bytes() int      { return stepCost + len(s.Group) + len(s.Record) }

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// fakeKeeper is a shard in memory. Storing takes a millisecond of virtual time.
+// fakeStorage is an in-memory shard. A write takes one millisecond of virtual time.
 type fakeKeeper struct {
 	mu       sync.Mutex
 	term     uint64 // 0: another node leads
@@ -24,8 +24,8 @@ type fakeKeeper struct {
 	pending  map[string]map[int64][]byte
 	locks    map[string]map[int32][]byte // by group and shard
 	stores   int
-	gate     chan struct{} // while set, storing waits for it to be closed
-	fail     error         // of the next Store
+	gate     chan struct{} // while set, writes wait until it is closed
+	fail     error         // error of the next Store
 	barrier  error
 	now      func() time.Time
 }
@@ -58,13 +58,13 @@ func (k *fakeKeeper) Lead(ctx context.Context, f func(ctx context.Context, term 
 	}
 }
 
-// lead begins another leadership, and the host hears of it.
+// lead starts a new term and notifies the host.
 func (k *fakeKeeper) lead(term uint64) {
 	k.replace(term)
 	k.changed.Notify()
 }
 
-// replace begins another leadership of which the host has not heard yet.
+// replace starts a new term without notifying the host.
 func (k *fakeKeeper) replace(term uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

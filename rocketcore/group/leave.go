@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// Leave is a LeaveGroup request: members that go, or that an administrator removes.
+// Leave is a LeaveGroup request, sent by a departing member or by an admin client that removes members.
 type Leave struct {
 	Group   string
 	Members []Leaving
 }
 
-// Leaving is one of them: by its id, or a static one by its instance id alone.
+// LeavingMember identifies a member by its id or, if it is static, by its instance id alone.
 type Leaving struct {
 	Member, Instance string
 	Reason           string
 }
 
-// Left answers a Leave: one error for each member, in order, nil for those who have left.
+// Left is the result of a Leave: one error per member, in order, nil on success.
 type Left struct {
 	Err     error
 	Members []error
 }
 
-// Leave removes members, and lets the others rebalance once.
+// Leave removes members and triggers a single rebalance.
 func (m *Machine) Leave(now time.Time, call Call, l *Leave) Effects {
 	m.now = now
 	if err := checkName(l.Group); err != nil {
@@ -61,7 +61,7 @@ func (g *group) leaving(l *Leave, errs []error) {
 		if errs[i] = err; err != nil {
 			continue
 		}
-		g.note("member " + mem.id + " leaves" + because(who.Reason))
+		g.note("member " + mem.id + " left" + because(who.Reason))
 		gone = append(gone, mem.id)
 		g.remove(mem)
 	}

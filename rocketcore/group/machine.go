@@ -7,66 +7,66 @@ import (
 	"time"
 )
 
-// Machine decides about the groups of one coordinator. It reads no clock, starts nothing and stores nothing: every call
-// brings the time with it, and what follows comes back as Effects. It is for one goroutine at a time.
+// Machine is the state machine for one coordinator's groups. It has no clock, goroutines or storage: every call takes
+// the current time and returns Effects. It is not safe for concurrent use.
 //
-// It changes its own state at once, and lets what it says wait instead: a Reply names the Write that must be durable before
-// it may leave. So members never hear of a generation or an assignment that a crash could take back. Whoever can't store a
-// Write throws the whole machine away, and with it what was not promised to anybody yet.
+// It updates its state immediately and delays its replies instead: each Reply names the Write that must be durable
+// before it is sent. Members therefore never see a generation or assignment that a crash could undo. If a Write fails,
+// the caller discards the whole machine, losing only unacknowledged changes.
 type Machine struct {
 	opts   Options
 	groups map[string]*group
 	timers timers
 	writes uint64    // number of the last Write
-	now    time.Time // of the call that is being decided
+	now    time.Time // time of the current call
 	out    Effects
 }
 
-// New returns a machine without groups. The options have their defaults.
+// New returns a machine without groups. The defaults must already be applied to o.
 func New(o Options) *Machine { return &Machine{opts: o, groups: map[string]*group{}} }
 
-// Call names a request that is answered by a Reply, perhaps much later. Calls are above zero.
+// Call identifies a request that is completed by a Reply, possibly much later. Calls are positive.
 type Call uint64
 
-// Effects are what follows from a call.
+// Effects are the outputs of a call.
 type Effects struct {
 	Writes  []Write
 	Replies []Reply
 	Notes   []Note
-	// Assignments counts how often partitions were shared out here, for groups of the consumer protocol.
+	// Assignments counts the target assignments computed for consumer protocol groups.
 	Assignments int
 }
 
-// Write is a group's record to be stored in place of the last one, in order of numbers, together with those of members that have changed.
+// Write replaces a group's record and the records of its changed members. Writes must be stored in order of Number.
 type Write struct {
-	Number  uint64 // counts from 1
+	Number  uint64 // starts at 1
 	Group   string
-	Record  []byte // nil: the group is gone
-	Forget  bool   // and so shall be its offsets
+	Record  []byte // nil deletes the group
+	Forget  bool   // also delete the group's offsets
 	Members []MemberRecord
 }
 
-// Reply answers a call. Body is a Joined, Synced, Left or Heard.
+// Reply completes a call. Body is a Joined, Synced, Left or HeartbeatResult.
 type Reply struct {
 	Call  Call
-	After uint64 // it must not leave before this Write is durable; 0: at once
+	After uint64 // send only after this Write is durable; 0: immediately
 	Body  any
 }
 
-// Note is something about a group that an operator may want to know.
+// Note is a group event for the log.
 type Note struct{ Group, Text string }
 
-// take returns the effects of the call that has been decided.
+// take returns and resets the effects of the current call.
 func (m *Machine) take() Effects {
 	out := m.out
 	m.out = Effects{}
 	return out
 }
 
-// Next is the moment for the next Tick; false if nothing is due ever.
+// Next returns the time of the next Tick, or false if no timer is set.
 func (m *Machine) Next() (time.Time, bool) { return m.timers.next() }
 
-// Tick does what is due by now: sessions end, rebalances stop waiting.
+// Tick fires the timers that are due: session timeouts and rebalance deadlines.
 func (m *Machine) Tick(now time.Time) Effects {
 	m.now = now
 	for {
@@ -78,7 +78,7 @@ func (m *Machine) Tick(now time.Time) Effects {
 	}
 }
 
-// group finds a group, or makes one that is empty.
+// group finds a group, or creates an empty one.
 func (m *Machine) group(name string) (*group, error) {
 	if g := m.groups[name]; g != nil {
 		return g, nil
@@ -91,14 +91,14 @@ func (m *Machine) group(name string) (*group, error) {
 	return g, nil
 }
 
-// forgetIdle drops a group that nobody has ever joined: it exists in memory only.
+// forgetIdle drops a group that no member has ever joined and that exists only in memory.
 func (m *Machine) forgetIdle(g *group) {
 	if g.state == Empty && !g.stored && len(g.pending) == 0 {
 		delete(m.groups, g.name)
 	}
 }
 
-// maxNameBytes bounds a group's name; in Kafka's protocol it is the length of a string.
+// maxNameBytes limits a group's name to the maximum string length of the Kafka protocol.
 const maxNameBytes = 1<<15 - 1
 
 func checkName(group string) error {
@@ -108,10 +108,10 @@ func checkName(group string) error {
 	return nil
 }
 
-// Len is the number of groups.
+// Len returns the number of groups.
 func (m *Machine) Len() int { return len(m.groups) }
 
-// sorted yields the groups by name.
+// sorted returns the groups ordered by name.
 func (m *Machine) sorted() []*group {
 	return slices.SortedFunc(maps.Values(m.groups), func(a, b *group) int { return cmp.Compare(a.name, b.name) })
 }

@@ -2,7 +2,7 @@ package group
 
 import "github.com/duolog/duolog/internal/metrics"
 
-// counters are what hosts count; those of one node count together.
+// counters are the coordinator metrics. All hosts of a node share the same series.
 type counters struct {
 	loads   metrics.Counter
 	records metrics.Counter
@@ -13,12 +13,12 @@ type counters struct {
 
 func newCounters(r *metrics.Registry) counters {
 	return counters{
-		loads: r.Counter("duolog_kafka_group_loads_total", "Times that a coordinator has read its groups."),
+		loads: r.Counter("duolog_kafka_group_loads_total", "Loads of a shard's groups by a coordinator."),
 		records: r.Counter("duolog_kafka_group_records_total",
-			"Records of groups that were written: a rebalance writes two, a group that becomes empty one."),
-		commits: r.Counter("duolog_kafka_offset_commits_total", "Offsets that were committed by Kafka clients."),
-		expired: r.Counter("duolog_kafka_offsets_expired_total", "Offsets that were forgotten because their time was over."),
-		assigns: r.Counter("duolog_kafka_group_assignments_total", "Times that a coordinator has shared out the partitions of a consumer group."),
+			"Group records written: two per rebalance, one when a group becomes empty."),
+		commits: r.Counter("duolog_kafka_offset_commits_total", "Offsets committed by Kafka clients."),
+		expired: r.Counter("duolog_kafka_offsets_expired_total", "Committed offsets deleted by retention."),
+		assigns: r.Counter("duolog_kafka_group_assignments_total", "Target assignments computed for consumer groups."),
 	}
 }
 

@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// model is a group as one would write it down without thinking of speed: everything is found out by looking at everything,
-// at every moment anew. It serves one group. What it would answer and store is compared with what the machine does.
+// model is a naive reference implementation of one group, which recomputes everything at every step. Its replies and
+// writes are compared with the machine's.
 type model struct {
 	opts    Options
 	now     time.Time
 	state   State
-	from    State // before PreparingRebalance
+	from    State // state before PreparingRebalance
 	gen     int32
 	kind    string
 	chosen  string
 	leader  string
 	members []*modelMember
 	pending map[string]time.Time
-	joinBy  time.Time // zero: no such deadline
+	joinBy  time.Time // zero: no deadline
 	syncBy  time.Time
-	first   bool // the initial delay runs
-	late    bool // a member came during its present step
+	first   bool // the initial delay is running
+	late    bool // a member joined during the current step of the delay
 	step    time.Duration
 	rest    time.Duration
 
-	answers []string // of the operation that is being done
+	answers []string // replies of the current operation
 	writes  []string
 	stored  *model // as of the last write
-	exists  bool   // it is in the machine's memory
+	exists  bool   // the group is in the machine's memory
 }
 
 type modelMember struct {
@@ -39,16 +39,16 @@ type modelMember struct {
 	protocols          []Protocol
 	assignment         string
 	join, sync         Call
-	skips              bool // understands that a leader need not assign
+	skips              bool // supports skipping the assignment as leader
 	fresh, unsynced    bool
-	ends               time.Time // of its session; zero: not watched
+	ends               time.Time // session deadline; zero: suspended
 }
 
 func newModel(o Options) *model {
 	return &model{opts: o, now: epoch, pending: map[string]time.Time{}, from: Dead}
 }
 
-// copy is a copy as it would be read from a record.
+// copy returns the model as it would be loaded from its record.
 func (g *model) copy() *model {
 	c := newModel(g.opts)
 	c.state, c.gen, c.kind, c.chosen, c.leader, c.exists = g.state, g.gen, g.kind, g.chosen, g.leader, true
@@ -62,7 +62,7 @@ func (g *model) copy() *model {
 	return c
 }
 
-// restart is what is left after a crash.
+// restart returns the state that survives a crash.
 func (g *model) restart() *model {
 	if g.stored == nil {
 		c := newModel(g.opts)
@@ -78,7 +78,7 @@ func (g *model) restart() *model {
 	if c.state == CompletingRebalance {
 		c.syncBy = c.now.Add(c.patience())
 	}
-	if len(c.members) > c.opts.MaxMembers { // static members that stay away are not counted when others join
+	if len(c.members) > c.opts.MaxMembers { // absent static members are not counted when others join
 		c.rebalance()
 	}
 	return c
@@ -169,7 +169,7 @@ func (g *model) Join(c Call, j *Join) {
 	g.vanish()
 }
 
-// vanish: of a group that nobody joined, nothing stays.
+// vanish drops a group that no member has ever joined.
 func (g *model) vanish() {
 	if g.state == Empty && g.stored == nil && len(g.pending) == 0 {
 		g.exists = false

@@ -211,7 +211,7 @@ func (g *model) Leave(c Call, l *Leave) {
 	g.vanish()
 }
 
-// due is the earliest moment at which something happens by itself.
+// due returns the earliest deadline.
 func (g *model) due() (first time.Time) {
 	sooner := func(t time.Time) {
 		if !t.IsZero() && (first.IsZero() || t.Before(first)) {
@@ -229,8 +229,8 @@ func (g *model) due() (first time.Time) {
 	return first
 }
 
-// tick does one thing that is due now; false if there is none. The order of things that are due at once is left to the
-// machine: the test avoids them.
+// tick fires one due deadline, or returns false if there is none. The order of simultaneous deadlines is not modeled;
+// the test avoids them.
 func (g *model) tick() bool {
 	over := func(t time.Time) bool { return !t.IsZero() && !t.After(g.now) }
 	for id, ends := range g.pending {

@@ -20,19 +20,19 @@ type history struct {
 	model *model
 	calls Call
 	ids   int
-	known []string                           // ids of members, past ones too
-	insts map[string]string                  // the instance of an id
-	gens  int32                              // greatest generation that was stored
+	known []string                           // ids of current and past members
+	insts map[string]string                  // instance id by member id
+	gens  int32                              // highest stored generation
 	where string                             // for error messages
 	disk  []byte                             // the group's record
-	open  map[Call]bool                      // calls that wait
-	got   struct{ answers, writes []string } // of the machine, since the last comparison
+	open  map[Call]bool                      // calls without a reply
+	got   struct{ answers, writes []string } // the machine's output since the last comparison
 }
 
 var modelSeeds = flag.Int("model.seeds", 8, "random histories that TestModel runs")
 
-// TestModel compares the machine with the model over random histories of members that join, sync, hang, come back, leave
-// and lie, with restarts of the coordinator in between.
+// TestModel compares the machine with the model over random histories in which members join, sync, hang, return, leave
+// and send invalid requests, and the coordinator restarts.
 func TestModel(t *testing.T) {
 	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -77,7 +77,7 @@ func (h *history) step() {
 	h.compare()
 }
 
-// advance lets time pass from event to event.
+// advance moves the clock from one deadline to the next.
 func (h *history) advance(d time.Duration) {
 	end := h.model.now.Add(d)
 	for {
@@ -131,7 +131,7 @@ func (h *history) call() Call {
 
 func (h *history) join() {
 	h.ids++
-	// Even and odd milliseconds keep deadlines from falling together, also when they all begin with a restart.
+	// Even and odd milliseconds keep deadlines from coinciding, even when a restart starts them all at once.
 	odd := time.Duration(h.ids%400) * 2 * time.Millisecond
 	j := Join{
 		Group: "g", ClientID: "c", NewID: fmt.Sprint(h.ids), SessionTimeout: time.Duration(6+h.rng.IntN(6))*time.Second + odd,
@@ -279,7 +279,7 @@ func (h *history) same(got, want string) {
 	}
 }
 
-// compare compares what was answered and stored, and where the group stands.
+// compare compares the replies, the writes and the group state.
 func (h *history) compare() {
 	h.t.Helper()
 	slices.Sort(h.got.answers)

@@ -2,25 +2,25 @@ package group
 
 import "time"
 
-// Offset is what the machine must know of a committed offset to say whether it is to be kept.
+// Offset holds the fields of a committed offset that determine its retention.
 type Offset struct {
-	Topic   string // as Kafka clients know it; "" if the topic is gone
-	Time    int64  // of the commit, ms
-	Expires int64  // Never, ByGroup, or when the client said that it may be forgotten, ms
+	Topic   string // Kafka name; "" if the topic is deleted
+	Time    int64  // commit time in ms
+	Expires int64  // Never, ByGroup, or a client-supplied expiry time in ms
 }
 
-// When an offset may be forgotten, besides a time.
+// Special values of Expires.
 const (
-	Never   = 0  // it was committed by RocketMQ's protocol, which has no such rule
-	ByGroup = -1 // when the group's rule says so
+	Never   = 0  // committed through the RocketMQ protocol, which has no offset expiry
+	ByGroup = -1 // the group's retention rule applies
 )
 
-// Expired says which of a group's offsets are to be forgotten now, in ascending order of their places in the list.
+// Expired returns the indexes of a group's expired offsets, in ascending order.
 //
-// The offsets of an empty group go when it has been empty for the retention time; those of a group that no member ever
-// joined when they are that old; a group with members keeps what its members are subscribed to, and a consumer group lets
-// go of other topics' offsets by age (KIP-211). Offsets of topics that are gone are no matter of retention: the caller
-// knows when it may trust that they are.
+// An empty group's offsets expire when it has been empty for the retention time. The offsets of a group that never had
+// members expire by age. A group with members keeps the offsets of its subscribed topics; in a consumer group, other
+// topics' offsets expire by age (KIP-211). Offsets of deleted topics are left to the caller, which knows when a
+// deletion is certain.
 func (m *Machine) Expired(now time.Time, name string, offsets []Offset) (expired []int) {
 	g := m.groups[name]
 	for i := range offsets {
@@ -49,7 +49,7 @@ func (m *Machine) isExpired(g *group, o *Offset, now int64) bool {
 	return now-begin >= m.opts.OffsetRetention.Milliseconds()
 }
 
-// Retire gives up a group that is empty and has no offsets any more. It says whether nothing is known of it any more.
+// Retire deletes a group that is empty and has no offsets left. It reports whether the group no longer exists.
 func (m *Machine) Retire(now time.Time, name string) (Effects, bool) {
 	m.now = now
 	g := m.groups[name]
@@ -57,14 +57,14 @@ func (m *Machine) Retire(now time.Time, name string) (Effects, bool) {
 		return Effects{}, g == nil
 	}
 	g.delete(false)
-	g.note("empty and without offsets: deleted")
+	g.note("deleted: empty and without offsets")
 	return m.take(), true
 }
 
-// Delete deletes groups that have no members, with their offsets. A group that is not known but has offsets, as hasOffsets
-// says, exists. The errors are in the order of the names.
+// Delete deletes empty groups and their offsets. An unknown group counts as existing if hasOffsets reports true. The
+// errors are in the order of names.
 //
-// Every group that is deleted, known or not, gives a Write without a record. The caller waits for the last one.
+// Each deleted group produces a Write without a record. The caller waits for the last one.
 func (m *Machine) Delete(now time.Time, names []string, hasOffsets func(string) bool) (Effects, []error) {
 	m.now = now
 	errs := make([]error, len(names))
@@ -86,7 +86,7 @@ func (m *Machine) Delete(now time.Time, names []string, hasOffsets func(string) 
 	return m.take(), errs
 }
 
-// delete ends an empty group.
+// delete deletes an empty group.
 func (g *group) delete(forget bool) {
 	for id := range g.pending {
 		g.removePending(id)
@@ -99,11 +99,11 @@ func (g *group) delete(forget bool) {
 	g.write(w)
 }
 
-// Knows says whether more is known of a group than perhaps offsets.
+// Knows reports whether the machine has state for a group. Offsets alone do not count.
 func (m *Machine) Knows(name string) bool { return m.groups[name] != nil }
 
-// CheckOffsetDelete says whether a group's offsets may be deleted at all: not those of a group with members that are no
-// consumers, of whose topics nothing is known.
+// CheckOffsetDelete checks whether a group's offsets may be deleted at all. They may not if the group has non-consumer
+// members, whose topics are unknown.
 func (m *Machine) CheckOffsetDelete(name string, hasOffsets bool) error {
 	switch g := m.groups[name]; {
 	case g == nil && !hasOffsets:
@@ -114,7 +114,7 @@ func (m *Machine) CheckOffsetDelete(name string, hasOffsets bool) error {
 	return nil
 }
 
-// CheckTopicDelete says whether a group's offsets in a topic may be deleted.
+// CheckTopicDelete checks whether a group's offsets for a topic may be deleted.
 func (m *Machine) CheckTopicDelete(name, topic string) error {
 	if g := m.groups[name]; g != nil && g.state != Empty && g.reads(topic) {
 		return ErrSubscribed

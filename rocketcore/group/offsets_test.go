@@ -12,7 +12,7 @@ import (
 
 func queue(n int32) message.Queue { return message.Queue{Topic: orders, Number: n} }
 
-// commit commits one offset as nobody in particular.
+// commit commits one offset as a non-member.
 func commit(h *Host, group string, q message.Queue, offset int64) Answer[error] {
 	return h.Commit(&Commit{Group: group, Generation: -1}, []Progress{
 		{Queue: q, Offset: message.Offset(offset), LeaderEpoch: -1, Expires: ByGroup}})
@@ -25,8 +25,8 @@ func mustCommit(t *testing.T, h *Host, group string, q message.Queue, offset int
 	}
 }
 
-// TestCommitsAreStoredTogether: while one write is on its way, the next ones gather; whoever asks for offsets sees what was
-// committed before.
+// TestCommitsAreStoredTogether: commits accumulate while a write is in flight, and an offset fetch sees all earlier
+// commits.
 func TestCommitsAreStoredTogether(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -62,7 +62,7 @@ func TestCommitsAreStoredTogether(t *testing.T) {
 	})
 }
 
-// TestCommitFails: offsets that could not be stored are an error to their sender, and to nobody else.
+// TestCommitFails: a failed offset write is reported only to its sender.
 func TestCommitFails(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -92,12 +92,12 @@ func TestRetention(t *testing.T) {
 		h := openHost(t, k, Options{OffsetRetention: 24 * time.Hour})
 		defer h.Close()
 		mustCommit(t, h, "simple", queue(0), 1)
-		mustCommit(t, h, "simple", message.Queue{Topic: message.TopicID{9}}, 1) // of a topic that is gone
+		mustCommit(t, h, "simple", message.Queue{Topic: message.TopicID{9}}, 1) // of a deleted topic
 		k.mu.Lock()
 		k.step(PutProgress{"rocket", Progress{Queue: queue(0)}})
 		k.mu.Unlock()
 		time.Sleep(23 * time.Hour)
-		mustCommit(t, h, "simple", queue(0), 1) // once more
+		mustCommit(t, h, "simple", queue(0), 1) // commit again
 		if n := len(k.GroupOffsets("simple")); n != 2 {
 			t.Errorf("too early: %d are left", n)
 		}
@@ -117,7 +117,7 @@ func TestRetention(t *testing.T) {
 			t.Errorf("%+v, %v", listed, err)
 		}
 
-		// A group that had members goes when it has been empty for a day, and its record with it.
+		// A group that had members is deleted, with its record, after it has been empty for a day.
 		c := newCrew(t, h)
 		c.start("a", false)
 		time.Sleep(5 * time.Second)
@@ -139,7 +139,7 @@ func TestRetention(t *testing.T) {
 	})
 }
 
-// TestRetentionAndCommits: an offset that was committed again since it was found too old stays.
+// TestRetentionAndCommits: an offset that is committed again after the expiry check is kept.
 func TestRetentionAndCommits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -148,7 +148,7 @@ func TestRetentionAndCommits(t *testing.T) {
 		mustCommit(t, h, "g", queue(0), 1)
 		time.Sleep(2*time.Hour - 10*time.Millisecond)
 		release := k.hold()
-		a := commit(h, "g", queue(0), 2) // on its way when retention looks
+		a := commit(h, "g", queue(0), 2) // in flight during the retention check
 		time.Sleep(20 * time.Millisecond)
 		release()
 		if err, _ := a.Wait(t.Context(), nil); err != nil {

@@ -12,54 +12,57 @@ import (
 	"github.com/duolog/duolog/rocketcore/group/assignor"
 )
 
-// Options of a coordinator. The zero value of a field means its default; names in parentheses are Kafka's.
+// Options configures a coordinator. A zero field selects its default; the names in parentheses are Kafka's.
 type Options struct {
 	MinSessionTimeout time.Duration // (group.min.session.timeout.ms) Default 6 s
 	MaxSessionTimeout time.Duration // (group.max.session.timeout.ms) Default 30 minutes
-	// InitialRebalanceDelay is how long the first rebalance of an empty group waits for further members
-	// (group.initial.rebalance.delay.ms). Default 3 s; negative: it does not wait.
+	// InitialRebalanceDelay is how long the first rebalance of an empty group waits for more members
+	// (group.initial.rebalance.delay.ms). Default 3 s; negative: no delay.
 	InitialRebalanceDelay time.Duration
-	// MaxMembers bounds the members of a group (group.max.size). Default 2³¹-1, as in Kafka: MaxGroupBytes bounds it too.
+	// MaxMembers limits the members of a classic group (group.max.size). Default 2³¹-1, as in Kafka; MaxGroupBytes also
+	// applies.
 	MaxMembers int
-	// MaxGroupBytes bounds what the members of one group bring: ids, protocols with their metadata, assignments. A group
+	// MaxGroupBytes limits the total size of a group's member ids, protocol metadata and assignments, because a group
 	// is stored as one record. Default 8 MiB.
 	MaxGroupBytes int
-	// MaxGroups bounds the groups that one coordinator keeps. Default 100,000.
+	// MaxGroups limits the groups of one coordinator. Default 100,000.
 	MaxGroups int
-	// MaxLocks bounds the queue locks that one coordinator keeps for RocketMQ's consumers. Default 1,000,000.
+	// MaxLocks limits the queue locks of RocketMQ consumers per coordinator. Default 1,000,000.
 	MaxLocks int
-	// NewMemberJoinTimeout ends the JoinGroup request of a member that does not know its id yet, and so can't be heard of
-	// in another way (before KIP-394). Default 5 minutes, fixed in Kafka.
+	// NewMemberJoinTimeout limits the JoinGroup of a member that does not know its id yet and so cannot send heartbeats
+	// (before KIP-394). Default 5 minutes, which is fixed in Kafka.
 	NewMemberJoinTimeout time.Duration
 
-	// ConsumerSession is how long a member of a consumer group may be silent (group.consumer.session.timeout.ms), and ConsumerInterval how often it
-	// sends heartbeats (group.consumer.heartbeat.interval.ms). Defaults 45 s and 5 s.
+	// ConsumerSession is the session timeout of a consumer group member (group.consumer.session.timeout.ms), and
+	// ConsumerInterval its heartbeat interval (group.consumer.heartbeat.interval.ms). Defaults 45 s and 5 s.
 	ConsumerSession, ConsumerInterval time.Duration
-	// AssignmentInterval is how long the partitions of a consumer group stay as they were shared out, whoever comes and goes
-	// (group.consumer.assignment.interval.ms). Default 0: they don't.
+	// AssignmentInterval is the minimum time between two target assignments of a consumer group, regardless of
+	// membership changes (group.consumer.assignment.interval.ms). Default 0.
 	AssignmentInterval time.Duration
-	// What groups may set for themselves lies within these bounds (group.consumer.min.session.timeout.ms and so on). Defaults 45 s to 60 s,
-	// 5 s to 15 s, and 0 to 15 s.
+	// Bounds for per-group overrides (group.consumer.min.session.timeout.ms and so on). Defaults 45 s to 60 s, 5 s to
+	// 15 s, and 0 to 15 s.
 	MinConsumerSession, MaxConsumerSession, MinConsumerInterval, MaxConsumerInterval, MinAssignmentInterval, MaxAssignmentInterval time.Duration
-	// MaxConsumers bounds the members of a consumer group (group.consumer.max.size). Default 2³¹-1.
+	// MaxConsumers limits the members of a consumer group (group.consumer.max.size). Default 2³¹-1.
 	MaxConsumers int
-	// Assignors that consumer groups may use (group.consumer.assignors), comma separated; the first is the default. Default uniform,range.
+	// Assignors lists the assignors that consumer groups may use (group.consumer.assignors), comma separated; the first
+	// is the default. Default uniform,range.
 	Assignors string
-	// Migration says which way running groups may change their protocol (group.consumer.migration.policy). Default MigrateBoth.
+	// Migration selects the allowed directions of online protocol migration (group.consumer.migration.policy). Default
+	// MigrateBoth.
 	Migration string
 
-	Share ShareOptions // of share groups
+	Share ShareOptions // share group options
 
 	// OffsetRetention is how long the offsets of an empty group are kept (offsets.retention.minutes). Default 7 days.
 	OffsetRetention time.Duration
-	// RetentionInterval is the time between two looks for offsets to forget (offsets.retention.check.interval.ms).
+	// RetentionInterval is the time between two checks for expired offsets (offsets.retention.check.interval.ms).
 	// Default 10 minutes.
 	RetentionInterval time.Duration
 
 	InjectedFaults InjectedFaults
 }
 
-// ShareOptions are those of share groups (KIP-932), as the ones of consumer groups that have the same names.
+// ShareOptions configures share groups (KIP-932). The fields correspond to those of consumer groups.
 type ShareOptions struct {
 	Session, Interval                                time.Duration // (group.share.session.timeout.ms, group.share.heartbeat.interval.ms) Defaults 45 s and 5 s
 	MinSession, MaxSession, MinInterval, MaxInterval time.Duration // Defaults 45 s to 60 s, and 5 s to 15 s
@@ -77,11 +80,11 @@ func (o ShareOptions) withDefaults() ShareOptions {
 	return o
 }
 
-// InjectedFaults are deliberate faults that a simulation must detect. Nothing but the tests of test/sim sets them.
+// InjectedFaults are deliberate faults that a simulation must detect. Only the tests in test/sim set them.
 type InjectedFaults struct {
-	// CommitPending has offsets of a transaction count before that is committed.
+	// CommitPending makes transactional offsets take effect before the transaction commits.
 	CommitPending bool
-	// GiveUnreleased gives a member of a consumer group partitions that another one has not given up yet.
+	// GiveUnreleased assigns partitions to a consumer group member before their owner has revoked them.
 	GiveUnreleased bool
 }
 
@@ -111,10 +114,10 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// maxGroupBytes keeps a group's record well below what one command of a shard's log may hold.
+// maxGroupBytes keeps a group's record well below the size limit of one log command.
 const maxGroupBytes = 24 << 20
 
-// Validate says what is wrong with options that have their defaults.
+// Validate checks options to which the defaults have been applied.
 func (o Options) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -123,16 +126,16 @@ func (o Options) Validate() error {
 		}
 	}
 	check(o.MinSessionTimeout > 0 && o.MaxSessionTimeout >= o.MinSessionTimeout,
-		"group.min.session.timeout.ms is %v and group.max.session.timeout.ms %v: they must be positive and in order",
+		"group.min.session.timeout.ms (%v) must be positive and at most group.max.session.timeout.ms (%v)",
 		o.MinSessionTimeout, o.MaxSessionTimeout)
 	check(o.MaxMembers > 0, "group.max.size is %d, must be positive", o.MaxMembers)
-	check(o.MaxGroupBytes > 0 && o.MaxGroupBytes <= maxGroupBytes, "bytes of a group are %d, must lie in 1..%d",
+	check(o.MaxGroupBytes > 0 && o.MaxGroupBytes <= maxGroupBytes, "group size limit is %d bytes, must be in 1..%d",
 		o.MaxGroupBytes, maxGroupBytes)
-	check(o.MaxGroups > 0, "groups of a coordinator are %d, must be positive", o.MaxGroups)
-	check(o.MaxLocks > 0, "queue locks of a coordinator are %d, must be positive", o.MaxLocks)
-	check(o.NewMemberJoinTimeout > 0, "new-member join time-out is %v, must be positive", o.NewMemberJoinTimeout)
+	check(o.MaxGroups > 0, "group limit is %d, must be positive", o.MaxGroups)
+	check(o.MaxLocks > 0, "queue lock limit is %d, must be positive", o.MaxLocks)
+	check(o.NewMemberJoinTimeout > 0, "new member join timeout is %v, must be positive", o.NewMemberJoinTimeout)
 	ordered := func(kind, what string, least, value, most time.Duration) {
-		check(0 <= least && least <= value && value <= most, "group.%s.%s is %v, must lie between group.%[1]s.min.%[2]s (%[4]v) and group.%[1]s.max.%[2]s (%[5]v)",
+		check(0 <= least && least <= value && value <= most, "group.%s.%s is %v, must be between group.%[1]s.min.%[2]s (%[4]v) and group.%[1]s.max.%[2]s (%[5]v)",
 			kind, what, value, least, most)
 	}
 	ordered("consumer", "session.timeout.ms", o.MinConsumerSession, o.ConsumerSession, o.MaxConsumerSession)
@@ -147,7 +150,7 @@ func (o Options) Validate() error {
 		o.Share.Interval, o.Share.Session)
 	check(o.Share.MaxMembers > 0, "group.share.max.size is %d, must be positive", o.Share.MaxMembers)
 	for _, name := range o.assignors() {
-		check(assignor.ByName[name] != nil, "group.consumer.assignors names %q; there are uniform and range", name)
+		check(assignor.ByName[name] != nil, "group.consumer.assignors has unknown assignor %q; use uniform or range", name)
 	}
 	check(slices.Contains(migrations, o.Migration), "group.consumer.migration.policy is %q, must be one of %v", o.Migration, migrations)
 	check(o.OffsetRetention > 0, "offsets.retention.minutes is %v, must be positive", o.OffsetRetention)
@@ -155,10 +158,10 @@ func (o Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// assignors are the names of those that groups may use, at least one.
+// assignors returns the names of the allowed assignors, at least one.
 func (o *Options) assignors() []string { return strings.Split(o.Assignors, ",") }
 
-// What consumer groups and share groups may set for themselves.
+// Per-group configs of consumer groups and share groups.
 const (
 	ConsumerSessionSetting    = "consumer.session.timeout.ms"
 	ConsumerIntervalSetting   = "consumer.heartbeat.interval.ms"
@@ -167,7 +170,7 @@ const (
 	ShareIntervalSetting      = "share.heartbeat.interval.ms"
 )
 
-// Bounds are those of what a group may set for itself; zeros for another setting.
+// Bounds returns the allowed range of a per-group config, or zeros for any other name.
 func (o *Options) Bounds(setting string) (least, most time.Duration) {
 	switch setting {
 	case ConsumerSessionSetting:
@@ -184,5 +187,5 @@ func (o *Options) Bounds(setting string) (least, most time.Duration) {
 	return 0, 0
 }
 
-// initialDelay is the delay of an empty group's first rebalance.
+// initialDelay returns the delay of an empty group's first rebalance.
 func (o *Options) initialDelay() time.Duration { return max(o.InitialRebalanceDelay, 0) }

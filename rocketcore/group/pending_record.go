@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// The record of offsets that wait for the end of a transaction. docs/format/coordinate.md describes the bytes.
+// The record of pending transactional offsets. docs/format/coordinate.md describes the format.
 
 const (
 	pendingVersion  = 1
@@ -56,7 +56,7 @@ func decodePending(producerID int64, record []byte) (*pendingOffsets, error) {
 	return p, nil
 }
 
-// PendingEpochs reads from such a record, which no coordinator has loaded, whose transaction it belongs to.
+// PendingEpochs returns the producer and coordinator epochs of a pending offsets record, without a coordinator.
 func PendingEpochs(record []byte) (producer int16, coordinator int32, err error) {
 	p, err := decodePending(0, record)
 	if err != nil {

@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// ConsumerType is the protocol type of consumer groups; only its metadata is looked into. Connect, Schema Registry and
-// others have types of their own.
+// ConsumerType is the protocol type of consumer groups, the only one whose metadata the coordinator parses. Connect,
+// Schema Registry and others have their own types.
 const ConsumerType = "consumer"
 
 // ShareType is the protocol type of share groups.
 const ShareType = "share"
 
-// supports says that a member with these protocols could be in the group: same type, and at least one protocol that all
-// members offer.
+// supports reports whether a member with these protocols may join: it needs the group's protocol type and at least one
+// protocol that all members support.
 func (g *group) supports(protocolType string, protocols []Protocol) bool {
 	if g.state == Empty {
 		return protocolType != "" && len(protocols) > 0
@@ -24,8 +24,8 @@ func (g *group) supports(protocolType string, protocols []Protocol) bool {
 
 func (g *group) offeredByAll(name string) bool { return g.offered[name] == len(g.members) }
 
-// choose elects the protocol of the next generation: each member votes for the first of its protocols that all members
-// offer. Of those with as many votes, the one counts that was voted for first.
+// choose elects the protocol of the next generation. Each member votes for the first of its protocols that all members
+// support. A tie goes to the protocol that was voted for first.
 func (g *group) choose() string {
 	votes := map[string]int{}
 	var order []string
@@ -49,7 +49,7 @@ func (g *group) choose() string {
 	return winner
 }
 
-// metadata is what the member says for one protocol.
+// metadata returns the member's metadata for one protocol.
 func (mem *member) metadata(name string) ([]byte, bool) {
 	for i := range mem.protocols {
 		if mem.protocols[i].Name == name {
@@ -59,20 +59,20 @@ func (mem *member) metadata(name string) ([]byte, bool) {
 	return nil, false
 }
 
-// offers says that the member's protocols are exactly these.
+// offers reports whether the member has exactly these protocols.
 func (mem *member) offers(protocols []Protocol) bool {
 	return slices.EqualFunc(mem.protocols, protocols, func(a, b Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
-// subscription is the set of topics that a consumer group reads.
+// subscription is the set of topics that a consumer group subscribes to.
 type subscription struct {
-	known  bool // false: not a consumer group, or a member's metadata can't be read
+	known  bool // false: not a consumer group, or a member's metadata cannot be decoded
 	topics map[string]bool
 }
 
-// subscribed gathers the topics of all members' metadata for the chosen protocol.
+// subscribed collects the topics from all members' metadata for the chosen protocol.
 func (g *group) subscribed() subscription {
 	if g.protocolType != ConsumerType {
 		return subscription{}
@@ -87,8 +87,8 @@ func (g *group) subscribed() subscription {
 	return s
 }
 
-// add reads the topics at the beginning of a subscription (ConsumerProtocolSubscription.json: version, then the topics, in
-// every version alike). What follows them is the client's affair: some write it wrong (kafka.md I-36).
+// add decodes the topics at the start of a subscription (ConsumerProtocolSubscription.json: the version, then the
+// topics, in every version). It ignores the rest, which some clients encode incorrectly (kafka.md I-36).
 func (s *subscription) add(metadata []byte) bool {
 	if len(metadata) < 6 {
 		return false
@@ -109,7 +109,8 @@ func (s *subscription) add(metadata []byte) bool {
 	return true
 }
 
-// reads says whether the group may be reading a topic: a consumer group whose subscription is not known may read any.
+// reads reports whether the group may be consuming a topic. A consumer group with an unknown subscription may consume
+// any topic.
 func (g *group) reads(topic string) bool {
 	if g.topics.known {
 		return g.topics.topics[topic]

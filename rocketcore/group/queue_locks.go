@@ -11,50 +11,51 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// RocketMQ's consumers that consume in order need the lock of every queue that they consume. The node that leads a queue's shard gives the lock away,
-// since it hears who renews it; the group's coordinator keeps who has it, and tells the next leader.
+// An orderly RocketMQ consumer must hold the lock of each queue that it consumes. The leader of the queue's shard
+// grants the lock, because it receives the renewals. The group's coordinator stores the lock holders and passes them to
+// the next leader.
 
-// QueueLock says which client may consume a queue in order.
+// QueueLock names the client that holds a queue's lock.
 type QueueLock struct {
 	Queue  message.Queue
 	Client string
 }
 
-// ShardLocks are the locks that a group's members have in the queues of one shard, as the shard's leader has decided.
+// ShardLocks are a group's queue locks in one shard, as granted by the shard's leader.
 //
-// Term is that of its leadership, and Number counts what it has told under that. Both only rise, so that nothing counts which comes late: from a
-// leader that has been replaced, or behind something newer of the same one.
+// Term is the leader's term, and Number orders its updates within that term. Both only increase, so that stale updates
+// are rejected: those of a deposed leader, and those overtaken by a newer one from the same leader.
 type ShardLocks struct {
 	Shard        int32
 	Term, Number uint64
-	Locks        []QueueLock // in order of the queues
+	Locks        []QueueLock // ordered by queue
 }
 
-// LockRequest is what a shard's leader has to say about a group's locks, or to ask.
+// LockRequest is a shard leader's update or query of a group's locks.
 type LockRequest struct {
 	ShardLocks
-	Read bool // it wants to know the locks, and has none to tell
+	Read bool // a query: Locks is ignored
 }
 
-// LockTables are the queue locks of all groups of a coordinator. They know no time: the leader of a queue's shard takes the lock from a client that
-// does not renew it.
+// LockTables holds the queue locks of all of a coordinator's groups. It has no notion of time: the leader of a queue's
+// shard expires locks that are not renewed.
 type LockTables struct {
 	groups map[string]map[int32]*ShardLocks // by group and shard
-	count  int                              // of locks
+	count  int                              // total number of locks
 }
 
-// NewLockTables returns empty ones.
+// NewLockTables returns empty tables.
 func NewLockTables() *LockTables { return &LockTables{groups: map[string]map[int32]*ShardLocks{}} }
 
 var (
-	// ErrLateLocks says that the coordinator has heard something newer about the locks.
-	ErrLateLocks = errors.New("the coordinator has heard something newer about the group's queue locks")
-	// ErrTooManyLocks says that a coordinator keeps no further queue lock.
-	ErrTooManyLocks = errors.New("the coordinator keeps as many queue locks as it may")
+	// ErrLateLocks means that the coordinator already has a newer update of the locks.
+	ErrLateLocks = errors.New("stale queue lock update")
+	// ErrTooManyLocks means that the coordinator cannot accept more queue locks.
+	ErrTooManyLocks = errors.New("coordinator has reached its maximum number of queue locks")
 )
 
-// Ask answers a request with the locks that the group has in the shard from then on. They must not be told before the step is stored, which is there for
-// a question, too: a coordinator that can't store any more may have missed something.
+// Apply applies a request and returns the group's resulting locks in the shard. They must not be sent before the step
+// is stored. A query has a step too, because a coordinator that can no longer write may have missed updates.
 func (t *LockTables) Ask(group string, r *LockRequest, o *Options) ([]QueueLock, Step, error) {
 	if err := checkName(group); err != nil {
 		return nil, nil, err
@@ -97,13 +98,13 @@ func (t *LockTables) set(group string, s *ShardLocks) {
 		shards[s.Shard] = s
 		return
 	}
-	// Without any lock it does not matter whom the next one is from: no client goes on by what this table says.
+	// An empty entry needs no fencing: no client relies on it, so any leader may send the next update.
 	if delete(shards, s.Shard); len(shards) == 0 {
 		delete(t.groups, group)
 	}
 }
 
-// Load takes locks from their record.
+// Load restores locks from their record.
 func (t *LockTables) Load(group string, record []byte) error {
 	s, err := DecodeShardLocks(record)
 	if err == nil {
@@ -124,7 +125,7 @@ func (t *LockTables) forget(group string) (steps []Step) {
 
 func (t *LockTables) has(group string) bool { return t.groups[group] != nil }
 
-// of lists the queues that each client of a group has the locks of.
+// of returns the locked queues of each client in a group.
 func (t *LockTables) of(group string) map[string][]message.Queue {
 	held := map[string][]message.Queue{}
 	for _, s := range t.groups[group] {
@@ -138,7 +139,7 @@ func (t *LockTables) of(group string) map[string][]message.Queue {
 	return held
 }
 
-// AskLocks has the coordinator keep a group's locks in the queues of a shard, or say what it keeps.
+// SyncLocks stores or queries a group's queue locks in one shard.
 func (h *Host) AskLocks(group string, r *LockRequest) Answer[LocksKept] {
 	a := newAnswer[LocksKept]()
 	absent := h.with(func(l *leadership) {
@@ -155,22 +156,22 @@ func (h *Host) AskLocks(group string, r *LockRequest) Answer[LocksKept] {
 	return a
 }
 
-// LocksKept answers AskLocks.
+// LocksResult is the result of SyncLocks.
 type LocksKept struct {
 	Locks []QueueLock
 	Err   error
 }
 
-// lockRecords begins the keys of the records of queue locks.
+// lockRecords is the key prefix of queue lock records.
 const lockRecords = "rocketmq.locked/"
 
-// LocksKey is the key of the record of a group's locks in the queues of a shard. That of [LocksPrefix] begins it.
+// LocksKey returns the record key of a group's queue locks in one shard. It starts with [LocksPrefix].
 func LocksKey(shard int32, group string) string { return LocksPrefix(shard) + group }
 
-// LocksPrefix begins the keys of all groups' locks in the queues of a shard.
+// LocksPrefix returns the key prefix of all groups' queue locks in one shard.
 func LocksPrefix(shard int32) string { return lockRecords + strconv.Itoa(int(shard)) + "/" }
 
-// EachLocks reads all records of queue locks from a shard that keeps them. States is that of the shard.
+// EachLocks yields all queue lock records of a shard. states is the shard's States method.
 func EachLocks(states func(prefix string, yield func(key string, value []byte) error) error, yield func(group string, record []byte) error) error {
 	return states(lockRecords, func(key string, value []byte) error {
 		_, group, _ := strings.Cut(strings.TrimPrefix(key, lockRecords), "/")
@@ -180,10 +181,10 @@ func EachLocks(states func(prefix string, yield func(key string, value []byte) e
 
 const locksVersion = 1
 
-// ErrLockRecord says that a stored record is not one of queue locks.
-var ErrLockRecord = errors.New("the record of a group's queue locks is malformed")
+// ErrLockRecord means that a queue lock record cannot be decoded.
+var ErrLockRecord = errors.New("malformed queue lock record")
 
-// Encode writes the record; docs/format/coordinate.md describes the bytes.
+// Encode encodes the record; docs/format/coordinate.md describes the format.
 func (s *ShardLocks) Encode() []byte {
 	le := binary.LittleEndian
 	b := le.AppendUint32([]byte{locksVersion}, uint32(s.Shard))
@@ -191,7 +192,7 @@ func (s *ShardLocks) Encode() []byte {
 	return AppendLocks(b, s.Locks)
 }
 
-// DecodeShardLocks reads what Encode wrote.
+// DecodeShardLocks decodes the output of Encode.
 func DecodeShardLocks(b []byte) (*ShardLocks, error) {
 	r := fields.Reader{Rest: b}
 	version := r.U8()
@@ -204,7 +205,8 @@ func DecodeShardLocks(b []byte) (*ShardLocks, error) {
 	return s, err
 }
 
-// AppendLocks writes for each lock the topic's id (16 bytes), the queue's number (4), and the client's id behind its length (2).
+// AppendLocks encodes each lock as the topic id (16 bytes), the queue number (4), and the client id prefixed by its
+// length (2).
 func AppendLocks(b []byte, locks []QueueLock) []byte {
 	for _, l := range locks {
 		b = append(b, l.Queue.Topic[:]...)
@@ -214,7 +216,7 @@ func AppendLocks(b []byte, locks []QueueLock) []byte {
 	return b
 }
 
-// ReadLocks reads what AppendLocks wrote.
+// ReadLocks decodes the output of AppendLocks.
 func ReadLocks(b []byte) (locks []QueueLock, err error) {
 	r := fields.Reader{Rest: b}
 	for len(r.Rest) > 0 && !r.Failed {

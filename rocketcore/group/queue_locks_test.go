@@ -31,7 +31,7 @@ func lockQuestion(shard int32, term, number uint64) *LockRequest {
 	return r
 }
 
-// What comes late from a leader of the queues' shard, or from one that has been replaced, counts no more.
+// Out-of-order updates, and updates from a deposed leader of the queues' shard, are rejected.
 func TestQueueLocksInOrder(t *testing.T) {
 	tables, o := NewLockTables(), Options{MaxLocks: 4, MaxGroupBytes: 500}
 	for _, step := range []struct {
@@ -70,7 +70,8 @@ func TestQueueLocksInOrder(t *testing.T) {
 	}
 }
 
-// A coordinator answers what is stored, shows it, and deletes it with the group; the next one knows it.
+// A coordinator returns and describes the stored locks and deletes them with the group. The next coordinator loads
+// them.
 func TestCoordinatorKeepsQueueLocks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -82,7 +83,7 @@ func TestCoordinatorKeepsQueueLocks(t *testing.T) {
 		if kept := ask(lockChange(1, 5, 1, "a", "b")); kept.Err != nil || len(k.locks["g"]) != 1 {
 			t.Errorf("%+v; stored are %v", kept, k.locks)
 		}
-		k.replace(2) // another node coordinates, and this one has not heard of it
+		k.replace(2) // another node is the coordinator, and this one has not noticed
 		if kept := ask(lockQuestion(1, 6, 1)); !errors.Is(kept.Err, ErrNotCoordinator) {
 			t.Errorf("who coordinates no more answers %+v", kept)
 		}
@@ -103,7 +104,7 @@ func TestCoordinatorKeepsQueueLocks(t *testing.T) {
 	})
 }
 
-// FuzzLockRecord holds that what is read is written alike.
+// FuzzLockRecord checks that a decoded record encodes to the same bytes.
 func FuzzLockRecord(f *testing.F) {
 	f.Add((&ShardLocks{Shard: -1, Term: 7, Number: 9, Locks: locked("10.0.0.1@7#9", "", "b")}).Encode())
 	f.Add([]byte{locksVersion})

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// rebalance lets the members join for a next generation, because something has changed; while they are joining already, it
-// looks whether that was the last one.
+// rebalance starts a rebalance. If one is already in progress, it checks whether all members have now joined.
 func (g *group) rebalance(why string) {
 	if g.state == PreparingRebalance {
 		g.completeIfJoined()
@@ -15,7 +14,7 @@ func (g *group) rebalance(why string) {
 	}
 }
 
-// prepare begins to wait for the members to join.
+// prepare enters PreparingRebalance and waits for the members to join.
 func (g *group) prepare(why string) {
 	if g.state == CompletingRebalance {
 		g.voidAssignment()
@@ -23,7 +22,7 @@ func (g *group) prepare(why string) {
 	g.endSyncing()
 	first := g.state == Empty
 	g.enter(PreparingRebalance)
-	g.note("rebalance of generation " + strconv.Itoa(int(g.generation)) + ": " + why)
+	g.note("rebalance started in generation " + strconv.Itoa(int(g.generation)) + ": " + why)
 	switch delay := g.m.opts.initialDelay(); {
 	case first && delay > 0:
 		// The first members of a group usually start together.
@@ -37,7 +36,7 @@ func (g *group) prepare(why string) {
 	}
 }
 
-// voidAssignment tells those who wait for their assignment to join again.
+// voidAssignment clears the assignments and makes members that wait in SyncGroup rejoin.
 func (g *group) voidAssignment() {
 	for _, mem := range g.members {
 		g.change(mem, func() { mem.assignment = nil })
@@ -55,15 +54,14 @@ func (g *group) endSyncing() {
 	}
 }
 
-// completeIfJoined begins the next generation if there is nobody left to wait for. The initial delay is waited for in any
-// case.
+// completeIfJoined starts the next generation if all members have joined. The initial delay always runs to its end.
 func (g *group) completeIfJoined() {
 	if g.state == PreparingRebalance && !g.initial && g.allJoined() {
 		g.complete()
 	}
 }
 
-// joinDue ends the wait for members to join, or a step of the initial delay.
+// joinDue ends the join phase, or one step of the initial delay.
 func (g *group) joinDue() {
 	if g.initial && g.newMember && g.remaining > 0 {
 		step := min(g.m.opts.initialDelay(), g.remaining)
@@ -75,8 +73,8 @@ func (g *group) joinDue() {
 	g.complete()
 }
 
-// complete begins the next generation with those who have joined. Dynamic members that have not are removed; static ones
-// keep their place until their session ends. If nobody but static members is there and none has joined, it waits on.
+// complete starts the next generation with the members that have joined. Other dynamic members are removed; static ones
+// stay until their session expires. If only static members remain and none has joined, it keeps waiting.
 func (g *group) complete() {
 	g.m.timers.stop(&g.joinTimer)
 	g.initial = false
@@ -91,7 +89,7 @@ func (g *group) complete() {
 		g.remove(mem)
 	}
 	if len(g.members) > 0 && !g.electLeader() {
-		g.m.timers.set(&g.joinTimer, g.m.now.Add(max(g.rebalanceTimeout(), time.Second))) // members may want none at all
+		g.m.timers.set(&g.joinTimer, g.m.now.Add(max(g.rebalanceTimeout(), time.Second))) // the rebalance timeout may be zero
 		return
 	}
 	g.nextGeneration()
@@ -106,14 +104,14 @@ func (g *group) complete() {
 	g.begin()
 }
 
-// begin opens a generation: from here on its number may be known outside, so it is stored before anybody is answered. A
-// crash from now on finds the members in place, and they can go on syncing.
+// begin starts a generation. It is stored before any member learns its number, so after a crash the members are still
+// there and can continue to sync.
 func (g *group) begin() {
 	g.protocol = g.choose()
 	g.enter(CompletingRebalance)
 	g.topics = g.subscribed()
 	g.store()
-	g.note("generation " + strconv.Itoa(int(g.generation)) + ", members: " + strconv.Itoa(len(g.members)))
+	g.note("generation " + strconv.Itoa(int(g.generation)) + " started, members: " + strconv.Itoa(len(g.members)))
 	for _, mem := range g.members {
 		g.answerJoin(mem, g.joined(mem))
 		mem.isNew = false
@@ -121,7 +119,7 @@ func (g *group) begin() {
 	g.awaitSyncs()
 }
 
-// awaitSyncs gives the members time to sync. Sessions begin anew: they were not watched while members waited.
+// awaitSyncs starts the sync deadline. It restarts the sessions, which were suspended while members waited.
 func (g *group) awaitSyncs() {
 	for _, mem := range g.members {
 		g.renew(mem)
@@ -130,14 +128,14 @@ func (g *group) awaitSyncs() {
 	g.m.timers.set(&g.syncTimer, g.m.now.Add(g.rebalanceTimeout()))
 }
 
-// electLeader makes somebody lead who has joined; false if nobody has.
+// electLeader makes sure that the leader is a member that has joined. It returns false if none has.
 func (g *group) electLeader() bool {
 	if leader := g.byID[g.leader]; leader != nil && leader.join != 0 {
 		return true
 	}
 	for _, mem := range g.members {
 		if mem.join != 0 {
-			g.note("member " + mem.id + " leads in place of " + g.leader)
+			g.note("member " + mem.id + " elected leader, replacing " + g.leader)
 			g.leader = mem.id
 			return true
 		}
@@ -145,7 +143,7 @@ func (g *group) electLeader() bool {
 	return false
 }
 
-// syncDue removes the members that have not asked for their assignment in time.
+// syncDue removes the members that have not sent SyncGroup in time.
 func (g *group) syncDue() {
 	if g.unsynced == 0 {
 		return
@@ -159,18 +157,18 @@ func (g *group) syncDue() {
 	g.prepare("members did not sync in time")
 }
 
-// sessionDue removes a member that was not heard of for its session time-out. One that waits for an answer is there, as
-// long as it knows its id: when it gets the answer, its session begins anew.
+// sessionDue removes a member whose session has expired. A member that knows its id and waits for a response is kept;
+// its session restarts with the response.
 func (g *group) sessionDue(mem *member) {
 	if !mem.isNew && (mem.join != 0 || mem.sync != 0) {
 		return
 	}
-	g.note("session of member " + mem.id + " has ended")
+	g.note("member " + mem.id + " session expired")
 	g.remove(mem)
-	g.afterRemoval("session of member " + mem.id + " ended")
+	g.afterRemoval("member " + mem.id + " session expired")
 }
 
-// afterRemoval goes on without members that have gone.
+// afterRemoval starts or advances a rebalance after members were removed.
 func (g *group) afterRemoval(why string) {
 	switch {
 	case g.state != PreparingRebalance:
@@ -180,7 +178,7 @@ func (g *group) afterRemoval(why string) {
 	}
 }
 
-// pendingDue forgets a member that did not come back with the id it was given.
+// pendingDue drops a pending member that did not rejoin with its assigned id.
 func (g *group) pendingDue(id string) {
 	g.removePending(id)
 	if g.state == PreparingRebalance && g.allJoined() {

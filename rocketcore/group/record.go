@@ -9,16 +9,18 @@ import (
 	"github.com/duolog/duolog/internal/fields"
 )
 
-// A group's record: what must outlive the coordinator. docs/format/coordinate.md describes the bytes.
+// The group record holds the state that must survive a coordinator change. docs/format/coordinate.md describes the
+// format.
 //
-// While members join, the record is that of the generation before; a record of CompletingRebalance has no assignments.
+// During PreparingRebalance the record is that of the previous generation. A CompletingRebalance record has no
+// assignments.
 
 const recordVersion = 1
 
-// ErrMalformed says that a stored record is not one of a group.
-var ErrMalformed = errors.New("the record of a group is malformed")
+// ErrMalformed means that a group record cannot be decoded.
+var ErrMalformed = errors.New("malformed group record")
 
-// encode writes the group's record. All strings were bounded when they came in (checkJoin).
+// encode encodes the group's record. checkJoin has already limited the length of all strings.
 func (g *group) encode() []byte {
 	b := make([]byte, 0, 64+g.bytes)
 	le := binary.LittleEndian
@@ -57,8 +59,8 @@ func appendBytes(b, s []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(b, uint32(len(s))), s...)
 }
 
-// Load takes a group from its record. Sessions begin now: nobody could be heard of while there was no coordinator. A group
-// that was waiting for its members' syncs goes on waiting.
+// Load restores a group from its record. Sessions start now, because no heartbeats were received without a coordinator.
+// A group that was waiting for SyncGroup requests keeps waiting.
 func (m *Machine) Load(now time.Time, name string, record []byte) error {
 	m.now = now
 	g := newGroup(m, name)
@@ -68,7 +70,7 @@ func (m *Machine) Load(now time.Time, name string, record []byte) error {
 	g.stored = true
 	m.groups[g.name] = g
 	if g.consumer != nil {
-		g.topics = subscription{known: g.state == Empty} // of the others the next heartbeat tells
+		g.topics = subscription{known: g.state == Empty} // otherwise the next heartbeat supplies the subscription
 		return nil
 	}
 	g.topics = g.subscribed()
@@ -81,32 +83,32 @@ func (m *Machine) Load(now time.Time, name string, record []byte) error {
 	return nil
 }
 
-// Settle lets groups that have more members than allowed now rebalance, once all are loaded, so that those who find no
-// place can commit what they have done.
+// RebalanceOversized runs after all groups are loaded. It rebalances the groups that exceed the current size limit, so
+// that the evicted members can first commit their offsets.
 func (m *Machine) Settle(now time.Time) Effects {
 	m.now = now
 	for _, g := range m.sorted() {
 		if len(g.members) > m.opts.MaxMembers {
-			g.rebalance("the group has more members than it may")
+			g.rebalance("group exceeds its maximum size")
 		}
 	}
 	return m.take()
 }
 
-// Recorded is what a group's record says.
+// Recorded is a decoded group record.
 type Recorded struct {
 	State        State
-	Since        int64 // when the group got into this state, ms
+	Since        int64 // time of the last state change, in ms
 	Generation   int32
 	ProtocolType string
 	Protocol     string
 	Leader       string
 	Members      []RecordedMember
-	Consumer     bool // of the consumer protocol, or a share group: its members have records of their own
+	Consumer     bool // a consumer protocol group or share group, whose members have their own records
 	Share        bool // a share group
 }
 
-// RecordedMember is a member with what it offers for the group's protocol. Only a Stable group has assignments.
+// RecordedMember is a member with its metadata for the group's protocol. Only a Stable group has assignments.
 type RecordedMember struct {
 	ID, Instance         string
 	ClientID, ClientHost string
@@ -114,7 +116,7 @@ type RecordedMember struct {
 	Metadata, Assignment []byte
 }
 
-// ReadRecord reads a group's record as a Keeper has it.
+// ReadRecord decodes a stored group record.
 func ReadRecord(record []byte) (Recorded, error) {
 	g := newGroup(New(Options{}), "")
 	if err := g.decode(record); err != nil {
@@ -167,10 +169,10 @@ const (
 	minProtocolBytes = 2 + 4
 )
 
-// reader takes fields off a record.
+// reader decodes the fields of a record.
 type reader struct{ fields.Reader }
 
-// bytes copies; nothing stays nil.
+// bytes returns a copy of a byte field, or nil if it is empty.
 func (r *reader) bytes() []byte { return append([]byte(nil), r.Bytes(int(r.U32()))...) }
 
 func (r *reader) member() *member {

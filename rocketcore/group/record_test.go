@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// stableGroup is a machine with a group of two members, one of them static, and its record.
+// stableGroup returns a machine with a group of two members, one of them static, and the group's record.
 func stableGroup(t testing.TB) (*Machine, []byte) {
 	m := New(Options{InitialRebalanceDelay: -1}.WithDefaults())
 	join := func(j Join) Effects {
@@ -58,7 +58,7 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// FuzzRecord: no record makes a machine panic, or breaks its invariants; one that is read is written as it was.
+// FuzzRecord: no record makes a machine panic or breaks its invariants, and a decoded record encodes to the same bytes.
 func FuzzRecord(f *testing.F) {
 	_, record := stableGroup(f)
 	f.Add(record)
@@ -85,7 +85,7 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// FuzzSubscription: no metadata makes the reader of subscriptions panic.
+// FuzzSubscription: no metadata makes the subscription decoder panic.
 func FuzzSubscription(f *testing.F) {
 	f.Add(subscriptionOf("a+b"))
 	f.Add([]byte{0, 0, 0xff, 0xff, 0xff, 0xff})

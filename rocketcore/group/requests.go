@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// call lets the machine decide about a request that is answered by a Reply.
+// call submits a request that the machine completes with a Reply.
 func call[T any](h *Host, failed func(error) T, decide func(m *Machine, c Call) Effects) Answer[T] {
 	a := newAnswer[T]()
 	err := h.decide(func(l *leadership) Effects {
@@ -26,14 +26,15 @@ func call[T any](h *Host, failed func(error) T, decide func(m *Machine, c Call) 
 	return a
 }
 
-// Join lets a member in; see Machine.Join. NewID is filled in.
+// Join adds a member; see Machine.Join. It fills in NewID.
 func (h *Host) Join(j *Join) Answer[Joined] {
 	j.NewID, j.See = newID(), h.topics()
 	return call(h, func(err error) Joined { return Joined{Err: err, Member: j.Member} },
 		func(m *Machine, c Call) Effects { return m.Join(h.cfg.Now(), c, j) })
 }
 
-// ConsumerHeartbeat serves a member of a consumer group; see Machine.ConsumerHeartbeat. The group's settings and the topics are filled in.
+// ConsumerHeartbeat serves a consumer group member; see Machine.ConsumerHeartbeat. It fills in the group's settings and
+// the topics.
 func (h *Host) ConsumerHeartbeat(b *ConsumerHeartbeat) Answer[Heard] {
 	b.See = h.topics()
 	o := h.options()
@@ -50,7 +51,7 @@ func (h *Host) ConsumerHeartbeat(b *ConsumerHeartbeat) Answer[Heard] {
 		func(m *Machine, c Call) Effects { return m.ConsumerHeartbeat(h.cfg.Now(), c, b) })
 }
 
-// setting is a time that a group has set, within the node's bounds, or the node's own.
+// setting returns a group's duration override, clamped to the node's bounds, or otherwise if it has none.
 func (h *Host) setting(o *Options, group, name string, otherwise time.Duration) time.Duration {
 	if h.cfg.Setting == nil {
 		return otherwise
@@ -70,19 +71,20 @@ func (h *Host) topics() Topics {
 	return h.cfg.Topics()
 }
 
-// findMatching compares the topics with the regular expressions that a heartbeat needs, before the machine does so while everybody waits.
+// findMatching evaluates the regular expressions that a heartbeat needs ahead of time, so that the machine does not do
+// so under the lock.
 func (h *Host) findMatching(b *ConsumerHeartbeat) {
 	var all []string
 	if b.Regex != nil && len(*b.Regex) <= maxRegexBytes {
 		all = append(all, *b.Regex)
 	}
-	_ = h.with(func(l *leadership) { all = append(all, l.machine.regexes(b.Group, b.See)...) }) // without a machine nothing is looked for
+	_ = h.with(func(l *leadership) { all = append(all, l.machine.regexes(b.Group, b.See)...) }) // without a machine there is nothing to evaluate
 	for _, regex := range all {
-		_, _ = b.See.Matching(regex) // the machine asks again
+		_, _ = b.See.Matching(regex) // warms the cache; the machine reports errors
 	}
 }
 
-// newID is a random UUID.
+// newID returns a random UUID.
 func newID() string {
 	var b [16]byte
 	rand.Read(b[:]) // never fails
@@ -91,7 +93,7 @@ func newID() string {
 	return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
 }
 
-// Sync gives a member its assignment; see Machine.Sync.
+// Sync returns a member's assignment; see Machine.Sync.
 func (h *Host) Sync(s *Sync) Answer[Synced] {
 	s.See = h.topics()
 	return call(h, func(err error) Synced { return Synced{Err: err} },
@@ -111,12 +113,13 @@ func (h *Host) Heartbeat(b *Heartbeat) error {
 		return absent
 	}
 	if errors.Is(err, ErrRebalanceInProgress) {
-		h.rearm.Notify() // in a consumer group the member's time to join again has begun
+		h.rearm.Notify() // in a consumer group, this may have started the member's rejoin deadline
 	}
 	return err
 }
 
-// with looks at the machine, or says why there is none. It changes nothing that must be stored or brings a deadline nearer.
+// with calls inspect under the lock, or returns the reason why there is no machine. inspect must not produce machine
+// effects or move a deadline earlier.
 func (h *Host) with(look func(l *leadership)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -127,7 +130,7 @@ func (h *Host) with(look func(l *leadership)) error {
 	return nil
 }
 
-// enqueue queues an item behind all that was decided before. The caller holds mu.
+// enqueue queues an item after all earlier decisions. The caller holds mu.
 func (h *Host) enqueue(l *leadership, i item) {
 	if i.group != "" {
 		l.uncertain[i.group]++
@@ -138,13 +141,13 @@ func (h *Host) enqueue(l *leadership, i item) {
 	}
 }
 
-// hasOffsets says whether a group has offsets, or will.
+// hasOffsets reports whether a group has offsets, stored or in flight.
 func (h *Host) hasOffsets(l *leadership, group string) bool {
 	return l.uncertain[group] > 0 || len(l.pending[group]) > 0 || h.cfg.Keeper.HasOffsets(group)
 }
 
-// Commit stores offsets, if their sender may commit now; see Machine.Commit. HasOffsets is filled in. Those of a transaction wait for
-// its end.
+// Commit stores offsets if the sender may commit; see Machine.Commit. It fills in HasOffsets. Transactional offsets
+// stay pending until the transaction ends.
 func (h *Host) Commit(c *Commit, offsets []Progress) Answer[error] {
 	a := newAnswer[error]()
 	for _, o := range offsets {
@@ -174,8 +177,8 @@ func (h *Host) Commit(c *Commit, offsets []Progress) Answer[error] {
 	return a
 }
 
-// Settle returns when everything is stored that was decided before, offsets that were taken without an answer included,
-// and nothing is missing here that anybody was told. Then the Keeper's progress may be read.
+// Barrier returns when all earlier decisions are stored, including offsets committed without acknowledgement, and all
+// acknowledged changes have been applied locally. Offsets can then be read from the Storage.
 func (h *Host) Settle(ctx context.Context) error {
 	a := newAnswer[error]()
 	err := h.with(func(l *leadership) {
@@ -200,7 +203,7 @@ func (h *Host) Settle(ctx context.Context) error {
 	return h.cfg.Keeper.Barrier(ctx)
 }
 
-// CheckFetch says whether somebody may read a group's offsets; see Machine.CheckFetch.
+// CheckFetch checks that the sender may fetch a group's offsets; see Machine.CheckFetch.
 func (h *Host) CheckFetch(group, member string, epoch int32) error {
 	var err error
 	if absent := h.with(func(l *leadership) { err = l.machine.CheckFetch(group, member, epoch) }); absent != nil {
@@ -209,7 +212,7 @@ func (h *Host) CheckFetch(group, member string, epoch int32) error {
 	return err
 }
 
-// Delete deletes groups with their offsets; one error for each, nil for those that are gone.
+// Delete deletes groups and their offsets. The result has one error per group, nil on success.
 func (h *Host) Delete(names []string) Answer[[]error] {
 	a := newAnswer[[]error]()
 	err := h.decide(func(l *leadership) Effects {
@@ -234,7 +237,7 @@ func (h *Host) Delete(names []string) Answer[[]error] {
 	return a
 }
 
-// orAll puts an error in place of every success.
+// orAll replaces every nil entry of errs with err.
 func orAll(errs []error, err error) []error {
 	for i := range errs {
 		if errs[i] == nil {

@@ -12,10 +12,11 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScripts runs testdata/machine/*.txt. A script has one clock and one machine; go test -rewrite writes what was got.
+// TestScripts runs testdata/machine/*.txt. Each script has one clock and one machine; go test -rewrite updates the
+// expected output.
 //
-// Requests have a name, under which their answer is printed, now or later. A new member's id ends with it, if it is the
-// first of that name; with NAME.2 if it is the second.
+// Each request has a name, under which its reply is printed, immediately or later. A new member's id ends with that
+// name, or with NAME.2 for the second member of that name.
 //
 //	join NAME [group=g] [member=ID] [instance=ID] [client=ID] [session=10s] [rebalance=60s] [type=consumer]
 //	     [protocols=(range:METADATA,…)] [v=9] [reason=…]
@@ -24,21 +25,21 @@ import (
 //	leave NAME (member=ID|instance=ID|member=ID/INSTANCE)…
 //	commit NAME [member=ID] [gen=N] [instance=ID] [v=8]
 //
-// wait D lets time pass and fires what falls due on the way. restart throws the machine away and makes one from what was
-// stored. describe, list, delete, expire, options look and do what they say.
+// wait D advances the clock and fires the timers that become due. restart replaces the machine with one loaded from the
+// stored records. The other commands are describe, list, delete, expire and options.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/machine", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, newScript().run)
 	})
 }
 
-// script is the world of one script.
+// script is the state of one script run.
 type script struct {
 	t       *testing.T
 	now     time.Time
 	opts    Options
 	m       *Machine
-	ids     map[string]int // how often a name was given to a new member
+	ids     map[string]int // number of new members created per name
 	calls   int
 	names   map[Call]string
 	stored  map[string][]byte
@@ -101,7 +102,7 @@ func (s *script) run(t *testing.T, d *block) string {
 	return s.out.String()
 }
 
-// check holds the invariants of every group after every command.
+// check verifies the invariants of every group after every command.
 func (s *script) check() {
 	if err := checkMachine(s.m); err != nil {
 		s.t.Errorf("invariant: %v", err)
@@ -119,7 +120,7 @@ func (s *script) call(d *block) Call {
 // block is one command of a script.
 type block = datadriven.TestData
 
-// values are those of an argument, nil if it is not there.
+// values returns the values of an argument, or nil if it is absent.
 func values(d *block, key string) []string {
 	a, _ := d.Arg(key)
 	return a.Vals
@@ -150,7 +151,7 @@ func (s *script) duration(d *block, key, otherwise string) time.Duration {
 	return v
 }
 
-// options sets options and begins anew, or with keep=1 restarts with them.
+// options sets the options and resets the machine. With keep=1, it restarts from the stored records instead.
 func (s *script) options(d *block) {
 	s.opts.InitialRebalanceDelay = s.duration(d, "delay", "3s")
 	s.opts.MaxMembers = s.number(d, "max-members", s.opts.MaxMembers)
@@ -193,7 +194,7 @@ func (s *script) join(d *block) *Join {
 	return j
 }
 
-// subscriptionOf is a consumer's metadata for topics joined by "+"; anything behind a "!" makes it unreadable.
+// subscriptionOf encodes consumer metadata for topics joined by "+". A leading "!" makes it undecodable.
 func subscriptionOf(topics string) []byte {
 	if strings.HasPrefix(topics, "!") {
 		return []byte(topics)
@@ -236,7 +237,7 @@ func (s *script) leave(d *block) *Leave {
 	return l
 }
 
-// wait lets time pass from event to event.
+// wait moves the clock from one deadline to the next.
 func (s *script) wait(d *block) {
 	length, err := time.ParseDuration(d.CmdArgs[0].Key)
 	if err != nil {
@@ -268,7 +269,7 @@ func verdict(err error) string {
 	return err.Error()
 }
 
-// effects prints what follows, and stores what is to be stored.
+// effects prints the effects and stores the writes.
 func (s *script) effects(e Effects) {
 	for _, n := range e.Notes {
 		s.printf("  %s: %s", n.Group, n.Text)
@@ -409,7 +410,7 @@ func (s *script) setOffsets(d *block) {
 	}
 }
 
-// expire does what the coordinator does at intervals.
+// expire runs the coordinator's periodic retention check.
 func (s *script) expire() {
 	names := map[string]bool{}
 	for name := range s.offsets {
@@ -460,7 +461,7 @@ func (s *script) offsetDelete(d *block) {
 	}
 }
 
-// checkMachine holds a machine to its invariants.
+// checkMachine verifies a machine's invariants.
 func checkMachine(m *Machine) error {
 	for name, g := range m.groups {
 		if err := checkGroup(name, g); err != nil {
@@ -470,7 +471,7 @@ func checkMachine(m *Machine) error {
 	return nil
 }
 
-// checkConsumers holds what is always true of a consumer group: above all that each partition has one member.
+// checkConsumers verifies a consumer group's invariants, above all that no partition has two owners.
 func checkConsumers(c *consumerGroup) error {
 	held, bytes := 0, 0
 	for _, mem := range c.members {

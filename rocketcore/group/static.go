@@ -1,7 +1,7 @@
 package group
 
-// joinStatic lets a static member in that has no member id: a new one, or one whose process was started anew. Only the
-// instance id counts then; the old member id is fenced from now on (KIP-345).
+// joinStatic handles a static member without a member id: a new one, or one whose process has restarted. The instance
+// id identifies it, and its old member id is fenced (KIP-345).
 func (g *group) joinStatic(call Call, j *Join) {
 	old := g.static[j.Instance]
 	id := j.Instance + "-" + j.NewID
@@ -14,7 +14,7 @@ func (g *group) joinStatic(call Call, j *Join) {
 		g.reply(call, Joined{Err: ErrTooLarge})
 		return
 	}
-	g.note("static member " + j.Instance + " is taken over: " + old.id + " becomes " + id)
+	g.note("static member " + j.Instance + " restarted: " + old.id + " replaced by " + id)
 	ledBefore := g.leader
 	mem := g.replace(old, id, j)
 	g.update(mem, call, j)
@@ -22,14 +22,14 @@ func (g *group) joinStatic(call Call, j *Join) {
 	case Stable:
 		g.settleStatic(mem, j, ledBefore)
 	case CompletingRebalance:
-		// The leader may be assigning to the old id already.
-		g.prepare("static member " + id + " was started anew" + because(j.Reason))
+		// The leader may already be assigning to the old id.
+		g.prepare("static member " + id + " restarted" + because(j.Reason))
 	default:
 		g.completeIfJoined()
 	}
 }
 
-// replace gives a member a new id, and tells who still waits under the old one that it has been replaced.
+// replace gives a member a new id, and fences requests that still wait under the old one.
 func (g *group) replace(mem *member, id string, j *Join) *member {
 	g.answerJoin(mem, Joined{Err: ErrFencedInstance, Member: mem.id})
 	g.answerSync(mem, Synced{Err: ErrFencedInstance})
@@ -45,11 +45,11 @@ func (g *group) replace(mem *member, id string, j *Join) *member {
 	return mem
 }
 
-// settleStatic lets a restarted member of a stable group go on with the assignment it had, without a rebalance, unless the
-// group would choose another protocol now.
+// resumeStatic lets a restarted member of a stable group keep its assignment without a rebalance, unless the group
+// would now choose another protocol.
 //
-// It must not assign if it leads: nobody would get what it assigns. Clients that know version 9 are told so; to older ones
-// the leader is named by its former id, so that they don't know themselves.
+// If the member is the leader, it must not compute an assignment, which would never be distributed. Version 9 clients
+// get Skip; older ones see the leader under its former id, so that they do not recognize themselves as leader.
 func (g *group) settleStatic(mem *member, j *Join, ledBefore string) {
 	if g.choose() != g.protocol {
 		g.rebalance("static member " + mem.id + " changes the group's protocol" + because(j.Reason))

@@ -5,12 +5,13 @@ import (
 	"fmt"
 )
 
-// item is something to be stored, or a place in the queue that somebody waits for. done is called once, with the outcome.
+// item is an entry of the write queue: steps to store or, without steps, a barrier. done is called once with the
+// outcome.
 type item struct {
 	steps []Step
 	write uint64 // the Write's number; 0: none
-	group string // whose offsets it changes; "": nobody's
-	// decided says that this node goes by the steps already, as it does by a Write.
+	group string // the group whose offsets it changes; "" for none
+	// decided means that the in-memory state already reflects the steps, as it does for a Write.
 	decided bool
 	done    func(error)
 }
@@ -35,10 +36,10 @@ func itemOf(w Write) item {
 	return i
 }
 
-// maxStoreBytes bounds what is stored with one command; a group's record alone may take more.
+// maxStoreBytes limits the size of one command. A single item may exceed it.
 const maxStoreBytes = 4 << 20
 
-// storeAll stores what is queued, as much at once as there is. While that is on its way, more gathers.
+// storeAll drains the write queue in batches. New items accumulate while a batch is in flight.
 func (h *Host) storeAll() {
 	for {
 		select {
@@ -51,7 +52,7 @@ func (h *Host) storeAll() {
 	}
 }
 
-// storeSome stores the first items of the queue; false if there are none.
+// storeSome stores the next batch of items. It returns false if the queue is empty.
 func (h *Host) storeSome() bool {
 	l, items, steps := h.nextItems()
 	if len(items) == 0 {
@@ -91,14 +92,15 @@ func (h *Host) nextItems() (l *leadership, items []item, steps []Step) {
 	return l, items, steps
 }
 
-// stored sees to what waited for items. If a record was among those that failed, this node is ahead of what is
-// stored: the machine goes. Offsets alone can fail without that, unless leadership has ended.
+// stored completes the items and the replies that waited for them. If a failed write was already reflected in memory,
+// the machine is ahead of storage and is discarded. A failed write of offsets alone keeps the machine, unless
+// leadership has ended.
 func (h *Host) stored(l *leadership, items []item, err error) {
 	switch {
 	case err != nil && h.ctx.Err() != nil:
 		err = ErrNotCoordinator
 	case err != nil:
-		err = fmt.Errorf("what a group decided was not stored: %w", err)
+		err = fmt.Errorf("store group state: %w", err)
 	}
 	h.mu.Lock()
 	var last uint64

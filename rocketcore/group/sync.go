@@ -2,29 +2,30 @@ package group
 
 import "time"
 
-// Sync is a SyncGroup request: a member asks for its assignment, the leader brings everybody's.
+// Sync is a SyncGroup request. A member requests its assignment; the leader supplies those of all members.
 type Sync struct {
 	Group, Member, Instance string
 	Generation              int32
-	ProtocolType, Protocol  *string // what the member believes (version 5); nil: it does not say
+	ProtocolType, Protocol  *string // as the member expects them (version 5); nil if not sent
 	Assignments             []Assignment
-	See                     Topics // that there are
+	See                     Topics // the cluster's topics
 }
 
-// Assignment is what one member shall do, opaque to the coordinator.
+// Assignment is one member's assignment, opaque to the coordinator.
 type Assignment struct {
 	Member string
 	Bytes  []byte
 }
 
-// Synced answers a Sync. The assignment is the leader's bytes untouched, empty if it did not mention the member.
+// Synced is the result of a Sync. Assignment is the leader's bytes unchanged, or empty if the leader omitted the
+// member.
 type Synced struct {
 	Err                    error
 	ProtocolType, Protocol string
 	Assignment             []byte
 }
 
-// Sync answers with the member's assignment, once the leader has brought it. The machine keeps the assignments.
+// Sync replies with the member's assignment once the leader has supplied it. The machine retains the assignments.
 func (m *Machine) Sync(now time.Time, call Call, s *Sync) Effects {
 	m.now = now
 	g := m.groups[s.Group]
@@ -62,7 +63,7 @@ func (g *group) syncing(call Call, s *Sync) error {
 	case g.state == CompletingRebalance && mem.id == g.leader && !g.fits(s.Assignments):
 		return ErrTooLarge
 	}
-	g.answerSync(mem, Synced{Err: ErrRebalanceInProgress}) // an earlier request of the same member is void
+	g.answerSync(mem, Synced{Err: ErrRebalanceInProgress}) // supersedes an earlier request of the same member
 	g.setUnsynced(mem, false)
 	if g.unsynced == 0 {
 		g.m.timers.stop(&g.syncTimer)
@@ -78,7 +79,7 @@ func (g *group) syncing(call Call, s *Sync) error {
 
 func differs(said *string, is string) bool { return said != nil && is != "" && *said != is }
 
-// fits says whether the group would not become too large with these assignments.
+// fits reports whether the group stays within its size limit with these assignments.
 func (g *group) fits(assignments []Assignment) bool {
 	bytes := g.bytes
 	for _, mem := range g.members {
@@ -92,7 +93,7 @@ func (g *group) fits(assignments []Assignment) bool {
 	return bytes <= g.m.opts.MaxGroupBytes
 }
 
-// assign takes the leader's assignment and hands it out to those who wait. The others get it when they ask.
+// assign stores the leader's assignments and replies to the waiting members. The others get theirs when they sync.
 func (g *group) assign(assignments []Assignment) {
 	given := make(map[string][]byte, len(assignments))
 	for _, a := range assignments {

@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// timers are the moments at which something falls due, in a heap.
+// timers is a heap of deadlines.
 //
-// Most timers are sessions, put off by every heartbeat and hardly ever due. So putting one off only notes the new moment
-// and leaves its place in the heap, which is found to be too early when it comes up.
+// Most timers are sessions, which every heartbeat extends and which rarely expire. Extending a timer therefore only
+// records the new deadline; its heap position is corrected when it reaches the top.
 type timers struct {
 	heap  timerHeap
 	count uint64
 }
 
-// timer is one of them; the zero value is off.
+// timer is one deadline. The zero value is stopped.
 type timer struct {
 	fire  func()
 	due   moment
-	place moment // in the heap, never later than due
-	slot  int    // 1 + index in the heap; 0: off
+	place moment // heap key; never later than due
+	slot  int    // 1 + index in the heap; 0: stopped
 }
 
-// moment orders what is due at the same time by when it was set.
+// moment is a deadline. Equal times are ordered by when they were set.
 type moment struct {
 	at   time.Time
 	turn uint64
@@ -35,7 +35,7 @@ func (m moment) before(o moment) bool {
 	return m.turn < o.turn
 }
 
-// set arms a timer, or puts it off, or moves it forward.
+// set starts a timer or changes its deadline.
 func (ts *timers) set(t *timer, due time.Time) {
 	ts.count++
 	t.due = moment{due, ts.count}
@@ -49,14 +49,14 @@ func (ts *timers) set(t *timer, due time.Time) {
 	}
 }
 
-// stop turns a timer off.
+// stop stops a timer.
 func (ts *timers) stop(t *timer) {
 	if t.slot > 0 {
 		heap.Remove(&ts.heap, t.slot-1)
 	}
 }
 
-// next is the moment at which the first timer falls due; false if none is set.
+// next returns the earliest deadline, or false if no timer is set.
 func (ts *timers) next() (time.Time, bool) {
 	for len(ts.heap) > 0 {
 		t := ts.heap[0]
@@ -69,7 +69,7 @@ func (ts *timers) next() (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// pop turns the first timer off that is due by now, and returns it; nil if there is none.
+// pop removes and returns the earliest timer that is due, or nil if there is none.
 func (ts *timers) pop(now time.Time) *timer {
 	due, any := ts.next()
 	if !any || due.After(now) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestTimers compares the heap with a list that is searched.
+// TestTimers compares the heap with a linear search.
 func TestTimers(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var ts timers
@@ -55,7 +55,7 @@ func TestTimers(t *testing.T) {
 	}
 }
 
-// TestTimersTie: what is due at the same time fires in the order in which it was set.
+// TestTimersTie: timers with the same deadline fire in the order in which they were set.
 func TestTimersTie(t *testing.T) {
 	var ts timers
 	a, b, c := &timer{}, &timer{}, &timer{}

@@ -11,43 +11,44 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Topics are the topics that there are at one moment, as consumers name them. They don't change.
+// Topics is an immutable snapshot of the cluster's topics, by the names that consumers use.
 type Topics interface {
-	// Version is another one for topics that have come, gone or grown, and when a Viewer may see others.
+	// Version changes when topics are created, deleted or expanded, or when a Viewer's authorization may have changed.
 	Version() uint64
-	// Named finds a topic.
+	// Named finds a topic by name.
 	Named(name string) (Topic, bool)
-	// Name names a topic; false if it is gone.
+	// Name returns a topic's name, or false if it is deleted.
 	Name(id message.TopicID) (string, bool)
 	// Matching lists the topics whose whole name a regular expression (RE2) matches. An error wraps ErrInvalidRegex.
 	Matching(regex string) ([]Topic, error)
 }
 
-// A Viewer is a client that may not see all topics. Its regular expression matches only those that it sees. Viewers that are equal see the same.
+// A Viewer is a client subject to authorization. Its regular expression matches only the topics that it may describe.
+// Equal viewers see the same topics.
 type Viewer interface{ Sees(topic string) bool }
 
-// Topic is one of them.
+// Topic is one topic of a snapshot.
 type Topic struct {
 	Name       string
 	ID         message.TopicID
 	Partitions int32
 }
 
-// subscriptions are what the members of a consumer group read of the topics that there are.
+// subscriptions are the subscriptions of a consumer group's members, resolved against the current topics.
 type subscriptions struct {
-	names   map[string]bool // that members name, there or not, and that their expressions match
+	names   map[string]bool // topics subscribed by name, existing or not, and by regular expression
 	topics  []assignor.Topic
-	members [][]int // by member: indices of topics, ascending
-	digest  uint64  // of topics; another one when there is something else to assign
+	members [][]int // per member: indexes into topics, ascending
+	digest  uint64  // hash of topics; changes when the partitions to assign change
 }
 
-// subscriptions looks up what the members read.
+// subscriptions resolves the members' subscriptions.
 func (c *consumerGroup) subscriptions(topics Topics) *subscriptions {
 	s := &subscriptions{names: map[string]bool{}, members: make([][]int, len(c.members))}
 	found := map[message.TopicID]assignor.Topic{}
 	reads := make([][]message.TopicID, len(c.members))
 	for i, mem := range c.members {
-		if i > 0 && mem.readsLike(c.members[i-1]) { // as a rule all do
+		if i > 0 && mem.readsLike(c.members[i-1]) { // the common case
 			reads[i] = reads[i-1]
 			continue
 		}
@@ -77,7 +78,7 @@ func (c *consumerGroup) subscriptions(topics Topics) *subscriptions {
 		slices.Sort(s.members[i])
 		s.members[i] = slices.Compact(s.members[i])
 	}
-	for i, mem := range c.members { // a topic may be hidden from one member while others read it
+	for i, mem := range c.members { // a topic may be hidden from one member while others consume it
 		if mem.regex != "" && c.viewer != nil && len(s.members[i]) < len(s.topics) {
 			hash.Write(fmt.Append(nil, mem.id, s.members[i]))
 		}
@@ -86,7 +87,8 @@ func (c *consumerGroup) subscriptions(topics Topics) *subscriptions {
 	return s
 }
 
-// view notes who a member's client is. Its expression is compared anew if that is somebody else than was assumed.
+// view records a member's viewer. If it differs from the assumed one, the member's regular expression is evaluated
+// again.
 func (c *consumerGroup) view(mem *consumerMember, viewer Viewer) {
 	if mem.regex != "" && cmp.Or(mem.viewer, c.viewer) != viewer || c.viewer == nil && viewer != nil {
 		c.seen = 0
@@ -94,12 +96,13 @@ func (c *consumerGroup) view(mem *consumerMember, viewer Viewer) {
 	mem.viewer, c.viewer = viewer, cmp.Or(c.viewer, viewer)
 }
 
-// readsLike says that two members have the same subscription.
+// readsLike reports whether two members have the same subscription.
 func (mem *consumerMember) readsLike(o *consumerMember) bool {
 	return mem.regex == o.regex && (mem.regex == "" || mem.viewer == o.viewer) && slices.Equal(mem.topics, o.topics)
 }
 
-// reads yields the topics that a member reads, perhaps twice, and notes their names and those of topics that are not there.
+// reads yields a member's subscribed topics, possibly with duplicates. It adds their names to names, including those of
+// missing topics.
 func (mem *consumerMember) reads(topics Topics, viewer Viewer, names map[string]bool) func(yield func(Topic) bool) {
 	return func(yield func(Topic) bool) {
 		for _, name := range mem.topics {
@@ -111,7 +114,7 @@ func (mem *consumerMember) reads(topics Topics, viewer Viewer, names map[string]
 		if mem.regex == "" {
 			return
 		}
-		matching, _ := topics.Matching(mem.regex) // it was checked when it came
+		matching, _ := topics.Matching(mem.regex) // validated on subscription
 		for _, t := range matching {
 			if viewer != nil && !viewer.Sees(t.Name) {
 				continue
@@ -124,7 +127,7 @@ func (mem *consumerMember) reads(topics Topics, viewer Viewer, names map[string]
 	}
 }
 
-// regexes are the expressions of a group's members that have to be compared anew with these topics.
+// regexes returns the regular expressions of a group that must be evaluated again for these topics.
 func (m *Machine) regexes(name string, topics Topics) (all []string) {
 	g := m.groups[name]
 	if g == nil || g.consumer == nil || g.consumer.seen == topics.Version() {

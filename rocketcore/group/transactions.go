@@ -7,51 +7,53 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Transaction is the transaction in which a producer commits offsets (Kafka's TxnOffsetCommit).
+// Transaction identifies the transaction in which a producer commits offsets (Kafka's TxnOffsetCommit).
 type Transaction struct {
 	ProducerID    int64
 	ProducerEpoch int16
-	// CoordinatorEpoch is that of the transaction's coordinator, which has confirmed that the transaction has the group.
+	// CoordinatorEpoch is the epoch of the transaction coordinator that confirmed that the group is part of the
+	// transaction.
 	CoordinatorEpoch int32
-	// Check was begun before the transaction's coordinator was asked.
+	// Check must be started before the transaction coordinator is queried.
 	Check *TransactionCheck
 }
 
-// TransactionCheck is the time in which a transaction's coordinator is asked about a producer. Offsets that were checked while their
-// transaction ended must not be stored: nothing would ever end them.
+// TransactionCheck spans the verification of a producer with its transaction coordinator. If the transaction ends
+// meanwhile, the offsets must not be stored, because they would stay pending forever.
 type TransactionCheck struct {
 	leading    *leadership
 	producerID int64
 	ended      bool // guarded by Host.mu
 }
 
-// TransactionEnd ends a producer's transaction in groups that this coordinator has.
+// TransactionEnd ends a producer's transaction in groups of this coordinator.
 type TransactionEnd struct {
 	ProducerID       int64
 	ProducerEpoch    int16
-	Bumped           bool // the epoch is not the transaction's, but the producer's next
+	Bumped           bool // ProducerEpoch is the producer's next epoch, not the transaction's
 	CoordinatorEpoch int32
 	Commit           bool
 	Groups           []string
 }
 
-// pendingOffsets are what a producer has committed for a group in a transaction that has not ended. They are stored as a record.
-// Guarded by Host.mu.
+// pendingOffsets are a producer's offsets for one group in an open transaction, stored as one record. Guarded by
+// Host.mu.
 type pendingOffsets struct {
 	producerID       int64
 	producerEpoch    int16
 	coordinatorEpoch int32
-	offsets          []pendingOffset // in order of their queues
-	ended            bool            // what came of them is on its way to be stored
+	offsets          []pendingOffset // ordered by queue
+	ended            bool            // the transaction's outcome is being stored
 }
 
 type pendingOffset struct {
 	Progress
-	// void says that the offset was committed or deleted without a transaction since, which counts. The queue is unstable all the same.
+	// void means that a later non-transactional commit or deletion has superseded the offset. The queue still counts as
+	// unstable.
 	void bool
 }
 
-// CheckTransaction begins to check a producer's transaction, and EndCheck ends that.
+// CheckTransaction starts the verification of a producer's transaction. The caller must call EndCheck.
 func (h *Host) CheckTransaction(producerID int64) (*TransactionCheck, error) {
 	c := &TransactionCheck{producerID: producerID}
 	err := h.with(func(l *leadership) {
@@ -61,7 +63,7 @@ func (h *Host) CheckTransaction(producerID int64) (*TransactionCheck, error) {
 	return c, err
 }
 
-// EndCheck ends a check, after the offsets were given to Commit or not.
+// EndCheck ends a check, whether or not Commit was called.
 func (h *Host) EndCheck(c *TransactionCheck) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -72,11 +74,11 @@ func (h *Host) EndCheck(c *TransactionCheck) {
 	}
 }
 
-// commitPending stores offsets that wait for the end of their transaction, and answers. The caller holds mu.
+// commitPending stores pending transactional offsets and calls done with the outcome. The caller holds mu.
 func (h *Host) commitPending(l *leadership, c *Commit, offsets []Progress, answer func(error)) {
 	t := c.Transaction
 	if t.Check.leading != l || t.Check.ended {
-		answer(ErrLoading) // the next attempt will hear how the transaction stands
+		answer(ErrLoading) // the retry verifies the transaction again
 		return
 	}
 	was := l.pending[c.Group][t.ProducerID]
@@ -112,8 +114,8 @@ func (l *leadership) setPending(group string, p *pendingOffsets) {
 	l.pending[group][p.producerID] = p
 }
 
-// EndTransaction commits what a transaction has committed for groups, or forgets it. The answer comes when that is durable, also if it
-// was done before.
+// EndTransaction commits or discards a transaction's pending offsets. The result is delivered when that is durable,
+// also for a repeated call.
 func (h *Host) EndTransaction(e *TransactionEnd) Answer[error] {
 	a := newAnswer[error]()
 	absent := h.with(func(l *leadership) {
@@ -157,7 +159,8 @@ func (h *Host) EndTransaction(e *TransactionEnd) Answer[error] {
 	return a
 }
 
-// dropEnded forgets offsets whose fate is stored. Until then their queues are unstable: what is committed there can't be read yet.
+// dropEnded drops pending offsets whose outcome is stored. Until then their queues are unstable, because the committed
+// offsets cannot be read yet.
 func (h *Host) dropEnded(l *leadership, e *TransactionEnd, ended []*pendingOffsets) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -174,7 +177,7 @@ func (l *leadership) dropPending(group string, producerID int64) {
 	}
 }
 
-// void has queues' pending offsets not count any more, because they were committed otherwise or deleted since.
+// void invalidates the pending offsets of queues that have since been committed or deleted outside the transaction.
 func (l *leadership) void(group string, queues iter.Seq[message.Queue]) (steps []Step) {
 	for _, p := range l.pending[group] {
 		changed := false
@@ -190,7 +193,7 @@ func (l *leadership) void(group string, queues iter.Seq[message.Queue]) (steps [
 	return steps
 }
 
-// forgetPending forgets what open transactions have committed for a group.
+// forgetPending discards a group's pending transactional offsets.
 func (l *leadership) forgetPending(group string) (steps []Step) {
 	for id := range l.pending[group] {
 		steps = append(steps, DeletePending{group, id})
@@ -199,7 +202,7 @@ func (l *leadership) forgetPending(group string) (steps []Step) {
 	return steps
 }
 
-// Unstable returns the queues in which a group's offset waits for the end of a transaction. Whoever reads offsets asks before.
+// Unstable returns the queues in which a group has pending transactional offsets. Call it before reading the offsets.
 func (h *Host) Unstable(group string) (queues map[message.Queue]bool, err error) {
 	err = h.with(func(l *leadership) {
 		for _, p := range l.pending[group] {
@@ -214,7 +217,7 @@ func (h *Host) Unstable(group string) (queues map[message.Queue]bool, err error)
 	return queues, err
 }
 
-// void has an item of the same group take the steps of leadership.void.
+// void adds the steps of leadership.void for the item's group to the item.
 func (i *item) void(l *leadership, queues iter.Seq[message.Queue]) {
 	if steps := l.void(i.group, queues); len(steps) > 0 {
 		i.steps, i.decided = append(i.steps, steps...), true

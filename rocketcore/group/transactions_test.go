@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// inTransaction commits offsets of queue 0 and up in a producer's transaction.
+// inTransaction commits offsets for queues 0 and up in a producer's transaction.
 func inTransaction(t *testing.T, h *Host, producer int64, epoch int16, offsets ...message.Offset) error {
 	t.Helper()
 	check, err := h.CheckTransaction(producer)
@@ -48,7 +48,7 @@ func end(t *testing.T, h *Host, e TransactionEnd) error {
 	return err
 }
 
-// committed are the offsets of queues 0 and up that count, and the queues that are unstable.
+// committed returns the effective offsets of queues 0 and up, and the unstable queues.
 func committed(t *testing.T, h *Host) (offsets []message.Offset, unstable []int32) {
 	t.Helper()
 	queues, err := h.Unstable("g")
@@ -73,7 +73,7 @@ func mustHave(t *testing.T, h *Host, when string, offsets []message.Offset, unst
 	}
 }
 
-// TestOffsetsWaitForTheirTransaction ends transactions in both ways, also on a coordinator that has come since.
+// TestOffsetsWaitForTheirTransaction commits and aborts transactions, with and without a coordinator restart.
 func TestOffsetsWaitForTheirTransaction(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		bubble.Test(t, func(t *testing.T) {
@@ -119,7 +119,8 @@ func TestOffsetsWaitForTheirTransaction(t *testing.T) {
 	}
 }
 
-// TestTransactionEndsWhileItIsChecked: offsets that came too late must not wait for ever.
+// TestTransactionEndsWhileItIsChecked: offsets that arrive after their transaction has ended must not stay pending
+// forever.
 func TestTransactionEndsWhileItIsChecked(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -149,7 +150,7 @@ func TestTransactionEndsWhileItIsChecked(t *testing.T) {
 	})
 }
 
-// TestCommitsBesideTransactions: what is committed or deleted without a transaction counts, if it came later.
+// TestPlainCommitSupersedesPending: a later non-transactional commit or deletion takes precedence.
 func TestCommitsBesideTransactions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -175,7 +176,7 @@ func TestCommitsBesideTransactions(t *testing.T) {
 	})
 }
 
-// TestGroupsWithOpenTransactions are neither expired nor unknown, and can be deleted.
+// TestGroupsWithOpenTransactions: such groups do not expire, are not unknown, and can be deleted.
 func TestGroupsWithOpenTransactions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -199,7 +200,7 @@ func TestGroupsWithOpenTransactions(t *testing.T) {
 	})
 }
 
-// TestPendingThatCantBeStored: nobody is told that they are committed, and nothing is left of them.
+// TestPendingOffsetsStoreFailure: the commit fails, and no pending offsets remain.
 func TestPendingThatCantBeStored(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		k := newFakeKeeper()
@@ -226,13 +227,13 @@ func TestPendingThatCantBeStored(t *testing.T) {
 	})
 }
 
-// TestCommitInTransactionByMembers: group fencing as Kafka has it for TxnOffsetCommit.
+// TestCommitInTransactionByMembers checks Kafka's group fencing rules for TxnOffsetCommit.
 func TestCommitInTransactionByMembers(t *testing.T) {
 	m := New(Options{}.WithDefaults())
 	now := time.UnixMilli(0)
 	m.Join(now, 1, &Join{Group: "g", NewID: "id", ClientID: "c", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute, ProtocolType: ConsumerType, Protocols: []Protocol{{"range", nil}}})
 	at, _ := m.Next()
-	m.Tick(at) // a generation has begun, and its assignment is awaited
+	m.Tick(at) // a generation has started and awaits its assignment
 	d, _ := m.Describe("g")
 	if d.State != CompletingRebalance {
 		t.Fatal(d.State)

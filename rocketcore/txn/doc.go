@@ -1,15 +1,16 @@
-// Package txn coordinates Kafka's transactions: a producer with a transactional id writes to many queues, and commits offsets of
-// groups, all of it or nothing.
+// Package txn is the Kafka transaction coordinator. A producer with a transactional id writes to many queues and
+// commits group offsets atomically.
 //
-// It owns who may use a transactional id (a producer id and an epoch, which fences those before), which queues and groups a
-// transaction has, and its decision. The records are the queues' (rocketcore), pending offsets the groups' ([group]): both hear of the
-// decision by a [TransactionEnd] each.
+// The package owns the producer id and epoch of each transactional id, which fence earlier producers; the queues and
+// groups in each transaction; and its outcome. The records belong to the queues (rocketcore) and the pending offsets to
+// the groups ([group]); each receives the outcome as a marker, a [TransactionEnd].
 //
-// A [Machine] decides: every call brings the time with it, and what follows comes back as effects. It has no goroutine, clock or file.
-// The rules are those of Kafka's TransactionCoordinator: KIP-98, KIP-360 (producers that go on after an error) and KIP-890 in both
-// versions (epochs that rise with each transaction).
+// A [Machine] is the state machine: every call takes the current time and returns effects. It has no goroutine, clock
+// or file. The rules follow Kafka's TransactionCoordinator: KIP-98, KIP-360 (producer recovery after an error) and both
+// versions of KIP-890 (an epoch bump per transaction).
 //
-// A [Host] gives the machine a clock, a store (a [Keeper]: the shard) and goroutines. Answers wait for the disk, state does not. A
-// transaction ends in two steps: the decision is stored, from when on it holds for ever; then every queue and group is told, again and again
-// until all have heard; and then the transaction is complete. A coordinator that comes after a crash goes on where the last one stopped.
+// A [Host] runs the machine with a clock, a [Storage] (the shard) and goroutines. State changes immediately, but
+// responses wait until it is durable. A transaction ends in two phases. First the decision is stored, which makes it
+// final. Then markers are sent to every queue and group, with retries until all have them, and the transaction is
+// complete. After a crash, the next coordinator resumes from the stored state.
 package txn

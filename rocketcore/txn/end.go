@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Ending is what an EndTxn request asks for.
+// EndRequest is an EndTxn request.
 type Ending struct {
 	ID       string
 	Producer Producer
 	Commit   bool
-	// Bumps says that the client takes a new epoch with each transaction (version 2 of transactions, KIP-890).
+	// Bumps means that the client gets a new epoch with each transaction (transaction version 2, KIP-890).
 	Bumps bool
 	Fresh int64 // as in Init
 }
 
-// End decides about a producer's transaction. It returns the producer for the next one.
+// End commits or aborts a producer's transaction. It returns the producer id and epoch for the next one.
 func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 	t := m.all[r.ID]
 	if t != nil && m.opts.InjectedFaults.EndAnyEpoch {
@@ -31,8 +31,8 @@ func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 	case t == nil:
 		return NoProducer, Effects{}, ErrUnknownProducer
 	}
-	// A client that has not heard the answer comes once more with the epoch before. If the last transaction has left the epoch as it was, it
-	// was another client's, who has fenced this one.
+	// A client that missed the response retries with the previous epoch. If the last transaction did not bump the
+	// epoch, it belonged to another client, which has fenced this one.
 	overflown := t.bumped && t.previous == r.Producer.ID && r.Producer.Epoch == math.MaxInt16-1 && t.producer.Epoch == 0
 	again := overflown || t.bumped && t.producer.Epoch == r.Producer.Epoch+1
 	current := t.producer.Epoch == r.Producer.Epoch
@@ -41,17 +41,17 @@ func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 	case t.producer.ID != r.Producer.ID && !overflown:
 		err = ErrUnknownProducer
 	case t.state.ending() && current:
-		err = ErrConcurrent // it is about the next transaction
+		err = ErrConcurrent // the request concerns the next transaction
 	case (t.state == Ongoing || t.state == Empty) && !current, !again && !current:
 		err = ErrFenced
 	case again && r.Commit && (t.state == PrepareAbort || t.state == CompleteAbort):
-		// The coordinator has aborted it, after its time-out or for another client. Kafka Streams goes on after this error, and dies of
-		// ErrInvalidState (KAFKA-20785).
+		// The coordinator aborted the transaction, after a timeout or for another client. Kafka Streams recovers from
+		// this error, but treats ErrInvalidState as fatal (KAFKA-20785).
 		err = ErrFenced
 	case t.state.ending() && r.Commit == (t.state == PrepareCommit):
 		err = ErrConcurrent
 	case t.state == Ongoing, t.state != Ongoing && !t.state.ending() && current && !r.Commit:
-		return m.endNow(now, t, r) // also one that has not begun: a client can't know whether its first write has arrived
+		return m.endNow(now, t, r) // also if it has not started: a client cannot know whether its first write arrived
 	case again && t.state == CompleteCommit && r.Commit, again && t.state == CompleteAbort && !r.Commit:
 		return t.producer, m.take(t), nil
 	default:
@@ -71,7 +71,7 @@ func (m *Machine) endNow(now time.Time, t *transaction, r *Ending) (Producer, Ef
 	if t.state != Ongoing {
 		t.started = now.UnixMilli()
 	}
-	if t.last = t.producer.Epoch; t.last < math.MaxInt16 { // nobody was ever given the highest
+	if t.last = t.producer.Epoch; t.last < math.MaxInt16 { // the maximum epoch is never given to a producer
 		t.producer.Epoch++
 	}
 	t.decide(m, now, prepared(r.Commit), true)
@@ -85,7 +85,7 @@ func prepared(commit bool) State {
 	return PrepareAbort
 }
 
-// endOld is End for clients whose epoch stays (version 1).
+// endOld is End for clients without epoch bumps (transaction version 1).
 func (m *Machine) endOld(now time.Time, r *Ending) (Effects, error) {
 	t, err := m.find(r.ID, r.Producer)
 	if err != nil {
@@ -107,7 +107,7 @@ func (m *Machine) endOld(now time.Time, r *Ending) (Effects, error) {
 	return m.take(t), ErrInvalidState
 }
 
-// decide writes a decision down, which holds from then on. One that nobody has to hear of is complete at once.
+// decide records the final outcome of a transaction. A transaction without members completes immediately.
 func (t *transaction) decide(m *Machine, now time.Time, s State, bumped bool) {
 	t.state, t.bumped, t.updated = s, bumped, now.UnixMilli()
 	if len(t.members) == 0 {
@@ -119,7 +119,7 @@ func (t *transaction) decide(m *Machine, now time.Time, s State, bumped bool) {
 	m.out.Ends = append(m.out.Ends, t.end())
 }
 
-// Ended says that all members of a transaction have heard of its decision.
+// Ended completes a transaction after all its members have received the marker.
 func (m *Machine) Ended(now time.Time, e *End) Effects {
 	t := m.all[e.ID]
 	if t == nil || !t.state.ending() || t.written != e.Number {

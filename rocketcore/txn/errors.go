@@ -2,38 +2,38 @@ package txn
 
 import "errors"
 
-// Errors of the coordinator; each is one sentence. The front maps them to Kafka's codes in its one place.
+// Coordinator errors. The Kafka front maps them to error codes.
 var (
-	// ErrNoID says that a request has no transactional id, or one that is too long.
-	ErrNoID = errors.New("the transactional id is empty or too long")
-	// ErrInvalidTimeout says that a transaction time-out is not above zero, or longer than allowed.
-	ErrInvalidTimeout = errors.New("the transaction time-out is not above zero, or longer than transaction.max.timeout.ms allows")
-	// ErrUnknownProducer says that the transactional id is not known, or belongs to another producer id.
-	ErrUnknownProducer = errors.New("the transactional id does not belong to this producer id")
-	// ErrFenced says that another producer uses the transactional id by now, or that the transaction took too long.
-	ErrFenced = errors.New("another producer uses the transactional id by now, or the transaction took too long")
-	// ErrConcurrent says that the last transaction of the id is still being ended: the same request works in a moment.
-	ErrConcurrent = errors.New("the last transaction of this id is still being ended")
-	// ErrInvalidState says that the transaction can't be ended like this, because it has not begun or was decided otherwise.
-	ErrInvalidState = errors.New("the transaction has not begun, or was decided otherwise")
-	// ErrNotInTransaction says that a partition is not part of the producer's transaction.
-	ErrNotInTransaction = errors.New("the partition is not part of the producer's transaction")
-	// ErrTooMany says that the coordinator takes no further transactional id.
-	ErrTooMany = errors.New("the coordinator has as many transactional ids as it may")
-	// ErrTooLarge says that the transaction takes no further partition or group.
-	ErrTooLarge = errors.New("the transaction has as many partitions and groups as it may")
-	// ErrUnknownID says that there is no such transactional id.
-	ErrUnknownID = errors.New("there is no such transactional id")
+	// ErrNoID means that the transactional id is empty or too long.
+	ErrNoID = errors.New("transactional id is empty or too long")
+	// ErrInvalidTimeout means that a transaction timeout is not positive or exceeds the maximum.
+	ErrInvalidTimeout = errors.New("transaction timeout must be positive and at most transaction.max.timeout.ms")
+	// ErrUnknownProducer means that the transactional id is unknown or has another producer id.
+	ErrUnknownProducer = errors.New("producer id is not assigned to this transactional id")
+	// ErrFenced means that a newer producer has taken over the transactional id, or that the transaction timed out.
+	ErrFenced = errors.New("producer is fenced: a newer producer has the same transactional id, or the transaction timed out")
+	// ErrConcurrent means that the id's previous transaction is still completing. The request can be retried shortly.
+	ErrConcurrent = errors.New("previous transaction is still completing")
+	// ErrInvalidState means that the transaction has not started or already has the opposite outcome.
+	ErrInvalidState = errors.New("invalid transaction state: not started, or already ended with the opposite outcome")
+	// ErrNotInTransaction means that a partition is not part of the producer's transaction.
+	ErrNotInTransaction = errors.New("partition is not part of the transaction")
+	// ErrTooMany means that the coordinator cannot accept another transactional id.
+	ErrTooMany = errors.New("coordinator has reached its maximum number of transactional ids")
+	// ErrTooLarge means that the transaction cannot accept another partition or group.
+	ErrTooLarge = errors.New("transaction has too many partitions and groups")
+	// ErrUnknownID means that the transactional id does not exist.
+	ErrUnknownID = errors.New("transactional id not found")
 
-	// ErrLoading says that the coordinator is reading what is stored: the same request works in a moment.
-	ErrLoading = errors.New("the coordinator is loading its transactions")
-	// ErrNotCoordinator says that this node does not coordinate the transactional id, or no longer.
-	ErrNotCoordinator = errors.New("this node does not coordinate the transactional id")
-	// ErrUnavailable says that the coordinator had to give up what it was doing; nothing that was promised is lost.
-	ErrUnavailable = errors.New("the transaction coordinator is not available")
-	// ErrMalformed says that a stored record is not one of a transaction.
-	ErrMalformed = errors.New("the record of a transaction is malformed")
+	// ErrLoading means that the coordinator is loading its state. The request can be retried shortly.
+	ErrLoading = errors.New("transaction coordinator is loading")
+	// ErrNotCoordinator means that this node is not, or is no longer, the transactional id's coordinator.
+	ErrNotCoordinator = errors.New("this node is not the transaction coordinator")
+	// ErrUnavailable means that the coordinator had to abandon the request. No acknowledged state is lost.
+	ErrUnavailable = errors.New("transaction coordinator is not available")
+	// ErrMalformed means that a transaction record cannot be decoded.
+	ErrMalformed = errors.New("malformed transaction record")
 
-	// errNeedsProducerID asks for the same call with a producer id that nobody has.
-	errNeedsProducerID = errors.New("a fresh producer id is needed")
+	// errNeedsProducerID means that the call must be repeated with a newly allocated producer id.
+	errNeedsProducerID = errors.New("new producer id required")
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Timeouts aborts the transactions that take longer than their producers have said, and fences these.
+// Timeouts aborts the transactions that have exceeded their timeout, and fences their producers.
 func (m *Machine) Timeouts(now time.Time) (Effects, []string) {
 	var late []*transaction
 	for t := range m.ongoing {
@@ -23,7 +23,7 @@ func (m *Machine) Timeouts(now time.Time) (Effects, []string) {
 	return m.take(nil), ids
 }
 
-// Expire forgets the transactional ids that nobody has used for long.
+// Expire deletes the transactional ids that have been idle for the expiration time.
 func (m *Machine) Expire(now time.Time) Effects {
 	var old []string
 	for id, t := range m.all {

@@ -14,24 +14,25 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 )
 
-// Config says whose transactions a Host coordinates.
+// Config configures a Host.
 type Config struct {
 	Keeper  Keeper
 	Options Options
-	// NewProducerID returns a producer id that nobody has.
+	// NewProducerID allocates an unused producer id.
 	NewProducerID func(context.Context) (int64, error)
-	// Tell ends a transaction in all its members that have not heard of it. It returns those that could not be reached, and why.
+	// SendMarkers ends a transaction in the members of e. It returns the members that could not be reached, and the
+	// error.
 	Tell    func(ctx context.Context, coordinatorEpoch int32, e *End) (left []Member, err error)
 	Now     func() time.Time // default time.Now
 	Logger  *slog.Logger
 	Metrics *metrics.Registry // may be nil
 }
 
-// Host coordinates the transactions of one shard while this node leads it. It gives a Machine what it lacks: a clock, a store, and
-// goroutines that wait for both. All methods may be called from any goroutine.
+// Host coordinates the transactions of one shard while this node leads it. It runs a Machine with a clock, storage, and
+// goroutines that wait for both. All methods are safe for concurrent use.
 //
-// When a write fails or leadership ends, the machine is thrown away: who waits is told to look for the coordinator again, and what is
-// stored is what counts.
+// When a write fails or leadership ends, the machine is discarded: waiting requests get an error that makes clients
+// find the coordinator again, and the stored state is authoritative.
 type Host struct {
 	cfg      Config
 	log      *slog.Logger
@@ -39,34 +40,34 @@ type Host struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	tasks    sync.WaitGroup
-	reload   notify.Signal // transactions that could not be loaded shall be now
+	reload   notify.Signal // retry a failed load now
 
-	mu      sync.Mutex // guards what follows; never held during a wait
+	mu      sync.Mutex // guards the fields below; never held while waiting
 	opts    Options
-	leading *leadership // nil while this node does not lead the shard, or has not loaded its transactions
+	leading *leadership // nil unless this node leads the shard and has loaded its transactions
 }
 
-// leadership is the time for which this node decides with one machine. Guarded by Host.mu, but for term, ctx and the signals.
+// leadership is the lifetime of one machine. Except for term, ctx and the signals, it is guarded by Host.mu.
 type leadership struct {
 	term    uint64
 	machine *Machine
-	ctx     context.Context // ends with it
+	ctx     context.Context // canceled when the machine is discarded
 	end     context.CancelCauseFunc
 	tasks   sync.WaitGroup
-	begun   notify.Signal // a transaction is under way, and there was none
+	begun   notify.Signal // the number of ongoing transactions has become non-zero
 
-	storing  []storing                    // in order, those of which nobody knows yet that they are durable
-	stored   uint64                       // Writes up to this number are
-	complete map[string]*notify.Broadcast // by ids whose completion somebody waits for
+	storing  []storing                    // writes not yet known to be durable, in order
+	stored   uint64                       // Writes up to this number are durable
+	complete map[string]*notify.Broadcast // waiters for completion, by transactional id
 }
 
-// storing is Writes on their way, up to the one with a number.
+// inflightWrites is a batch of in-flight Writes, of which last has the highest number.
 type storing struct {
 	last uint64
 	Storing
 }
 
-// reloadInterval is the time until a Host tries again to load transactions; requests make it try at once.
+// reloadInterval is the retry interval for loading transactions. A request triggers an immediate retry.
 const reloadInterval = time.Second
 
 // Open starts a Host. It loads the transactions as soon as this node leads the shard.
@@ -87,13 +88,13 @@ func Open(cfg Config) (*Host, error) {
 	return h, nil
 }
 
-// Close stops the Host. Requests that wait are told that this node is not the coordinator.
+// Close stops the Host. Waiting requests fail with ErrNotCoordinator.
 func (h *Host) Close() {
 	h.stop()
 	h.tasks.Wait()
 }
 
-// Configure changes the options of a Host that runs. Transactions under way keep their time-outs.
+// Configure changes the options of a running Host. Ongoing transactions keep their timeouts.
 func (h *Host) Configure(o Options) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -103,8 +104,8 @@ func (h *Host) Configure(o Options) {
 	}
 }
 
-// coordinate decides about the transactions until ctx ends, which is when this node's leadership of the shard does. A machine that was
-// thrown away before is made anew.
+// coordinate runs the transactions until ctx is done, which happens when this node loses the shard's leadership. It
+// reloads the machine whenever that is discarded.
 func (h *Host) coordinate(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
 		l, ends, err := h.load(ctx, term)
@@ -113,7 +114,7 @@ func (h *Host) coordinate(ctx context.Context, term uint64) {
 			continue
 		}
 		if ctx.Err() == nil {
-			h.log.Warn("transactions could not be loaded", "err", err)
+			h.log.Warn("cannot load transactions", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -123,10 +124,11 @@ func (h *Host) coordinate(ctx context.Context, term uint64) {
 	}
 }
 
-// loadTimeout bounds the wait for what was committed before this leadership.
+// loadTimeout limits the wait for entries committed in earlier terms.
 const loadTimeout = 10 * time.Second
 
-// load makes a machine from what is stored. The decisions that it returns may have been told already, or not.
+// load builds a machine from the stored records. It also returns the decisions whose markers may not have been written
+// yet.
 func (h *Host) load(ctx context.Context, term uint64) (*leadership, []End, error) {
 	waiting, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
@@ -146,23 +148,23 @@ func (h *Host) load(ctx context.Context, term uint64) (*leadership, []End, error
 		return err
 	})
 	if err == nil {
-		err = ctx.Err() // another node leads by now
+		err = ctx.Err() // leadership may have been lost meanwhile
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if n := l.machine.Len(); n > 0 {
-		h.log.Info("coordinating transactions", "ids", n, "ongoing", l.machine.Ongoing(), "ending", len(ends), "term", term)
+		h.log.Info("transaction coordinator loaded", "ids", n, "ongoing", l.machine.Ongoing(), "ending", len(ends), "term", term)
 	}
 	h.counters.loads.Inc()
 	l.ctx, l.end = context.WithCancelCause(ctx)
 	h.mu.Lock()
-	l.machine.opts, h.leading = h.opts, l // they may have changed meanwhile
+	l.machine.opts, h.leading = h.opts, l // the options may have changed meanwhile
 	h.mu.Unlock()
 	return l, ends, nil
 }
 
-// lead runs what a machine needs until that is thrown away.
+// lead runs a machine's background tasks until the machine is discarded.
 func (h *Host) lead(l *leadership, ends []End) {
 	l.tasks.Go(func() { h.watch(l) })
 	for i := range ends {
@@ -173,14 +175,14 @@ func (h *Host) lead(l *leadership, ends []End) {
 	l.tasks.Wait()
 }
 
-// finish throws the machine away; who waits for it hears why.
+// finish discards the machine. Waiting requests fail with cause.
 func (h *Host) finish(l *leadership, why error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.discard(l, why)
 }
 
-// discard is finish for who holds Host.mu.
+// discard is finish for callers that hold Host.mu.
 func (h *Host) discard(l *leadership, why error) {
 	if h.leading != l {
 		return
@@ -188,18 +190,18 @@ func (h *Host) discard(l *leadership, why error) {
 	h.leading = nil
 	l.end(why)
 	if !errors.Is(why, ErrNotCoordinator) {
-		h.log.Warn("transactions are loaded anew", "err", why)
+		h.log.Warn("reloading transactions after failure", "err", why)
 	}
 }
 
 const (
-	// timeoutInterval is the time between two looks for transactions that take too long, while any is under way.
+	// timeoutInterval is the period of the check for timed-out transactions, while any is ongoing.
 	timeoutInterval = time.Second
-	// expiryInterval is that between two looks for ids that nobody uses.
+	// expiryInterval is the period of the check for idle transactional ids.
 	expiryInterval = time.Hour
 )
 
-// watch ends transactions that take too long, and forgets ids that nobody uses.
+// watch aborts timed-out transactions and expires idle transactional ids.
 func (h *Host) watch(l *leadership) {
 	timeouts, expiry := time.NewTicker(timeoutInterval), time.NewTicker(expiryInterval)
 	defer timeouts.Stop()
@@ -214,7 +216,7 @@ func (h *Host) watch(l *leadership) {
 			_ = h.decide(func(l *leadership) Effects {
 				effects, late := l.machine.Timeouts(h.cfg.Now())
 				for _, id := range late {
-					h.log.Warn("a transaction took longer than its producer had said, and is aborted", "transactional_id", fmt.Sprintf("%.100q", id))
+					h.log.Warn("transaction timed out, aborting", "transactional_id", fmt.Sprintf("%.100q", id))
 				}
 				h.counters.late.Add(float64(len(late)))
 				if l.machine.Ongoing() == 0 {
@@ -228,7 +230,7 @@ func (h *Host) watch(l *leadership) {
 	}
 }
 
-// absent says why there is no machine: this node does not lead, or has not loaded yet.
+// absent returns the reason why there is no machine: this node is not the leader, or is still loading.
 func (h *Host) absent() error {
 	h.reload.Notify()
 	if _, leads := h.cfg.Keeper.Leadership(); leads && h.ctx.Err() == nil {
@@ -237,13 +239,13 @@ func (h *Host) absent() error {
 	return ErrNotCoordinator
 }
 
-// decide lets the machine decide, and sees to what follows. It returns an error if there is no machine.
+// decide runs a decision on the machine and processes its effects. It returns an error if there is no machine.
 func (h *Host) decide(decide func(*leadership) Effects) error {
 	_, _, err := h.decided(decide)
 	return err
 }
 
-// decided is decide for who has to wait, with durable, for the Write whose number it returns.
+// decided is like decide, but also returns the number of the Write that the caller must await with durable.
 func (h *Host) decided(decide func(*leadership) Effects) (l *leadership, after uint64, err error) {
 	l, effects, err := h.decideNow(decide)
 	if err != nil {
@@ -251,7 +253,7 @@ func (h *Host) decided(decide func(*leadership) Effects) (l *leadership, after u
 	}
 	for i := range effects.Ends {
 		e := &effects.Ends[i]
-		settled := h.cfg.Keeper.Settle(l.term, e) // before anybody waits for the decision: so both are made durable together
+		settled := h.cfg.Keeper.Settle(l.term, e) // before any wait for the decision, so that one sync makes both durable
 		go func() {
 			defer l.tasks.Done()
 			h.tell(l, e, settled)
@@ -277,14 +279,14 @@ func (h *Host) decideNow(decide func(*leadership) Effects) (*leadership, Effects
 		h.discard(l, err)
 		return nil, Effects{}, err
 	}
-	l.tasks.Add(len(effects.Ends)) // while l leads, nobody waits for its tasks
+	l.tasks.Add(len(effects.Ends)) // safe: Wait is not called while l is the current leadership
 	return l, effects, nil
 }
 
-// maxStoreBytes bounds what is stored with one command; a record alone may take more.
+// maxStoreBytes limits the size of one command. A single record may exceed it.
 const maxStoreBytes = 4 << 20
 
-// store hands writes to the shard. The caller holds Host.mu, so that they are stored in the order of decisions.
+// store proposes writes to the shard. The caller holds Host.mu, so that they are stored in decision order.
 func (l *leadership) store(k Keeper, writes []Write) error {
 	for len(writes) > 0 {
 		n, bytes := 0, 0
@@ -302,15 +304,15 @@ func (l *leadership) store(k Keeper, writes []Write) error {
 	return nil
 }
 
-// unstored is what is said of Writes that were not stored.
+// storeError wraps the error of a failed write.
 func unstored(err error) error {
 	if errors.Is(err, ErrNotCoordinator) {
 		return err
 	}
-	return fmt.Errorf("%w: what was decided about transactions was not stored: %w", ErrUnavailable, err)
+	return fmt.Errorf("%w: store transaction state: %w", ErrUnavailable, err)
 }
 
-// durable returns when a Write is, and with it all before: they are stored in order. If it can't be stored the machine is thrown away.
+// durable waits until a Write, and with it all earlier ones, is durable. If the write fails, the machine is discarded.
 func (h *Host) durable(ctx context.Context, l *leadership, write uint64) error {
 	s := h.awaited(l, write)
 	if s.Storing == nil {
@@ -338,7 +340,7 @@ func (h *Host) durable(ctx context.Context, l *leadership, write uint64) error {
 	return nil
 }
 
-// awaited is what has to be stored for a Write to be durable; nothing if that is known to be.
+// awaited returns the in-flight batch that contains a Write, or the zero value if the Write is known to be durable.
 func (h *Host) awaited(l *leadership, write uint64) storing {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -348,7 +350,7 @@ func (h *Host) awaited(l *leadership, write uint64) storing {
 	return l.storing[l.from(write)]
 }
 
-// from is the first of l.storing that brings a Write, or later ones.
+// from returns the index of the first batch in l.storing that contains write or a later Write.
 func (l *leadership) from(write uint64) int {
 	return sort.Search(len(l.storing), func(i int) bool { return l.storing[i].last >= write })
 }

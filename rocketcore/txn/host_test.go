@@ -14,19 +14,20 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 )
 
-// fakeShard is a shard in memory with queues that hear of decisions. Each storing takes a millisecond of virtual time, one after another.
+// fakeShard is an in-memory shard with queues that receive markers. Writes are sequential and take one millisecond of
+// virtual time each.
 type fakeShard struct {
 	mu      sync.Mutex
 	term    uint64 // 0: another node leads
 	changed notify.Broadcast
 	records map[string][]byte
-	fail    error // of the next Store
+	fail    error // error of the next Store
 	last    *fakeStoring
 	tasks   sync.WaitGroup
-	settles bool // the members lie in the shard itself
+	settles bool // the members are in this shard
 	settled []End
 	told    []End
-	deaf    int // attempts that reach nobody
+	deaf    int // number of attempts that reach no member
 	ids     int64
 }
 
@@ -119,7 +120,7 @@ func (s *fakeShard) store(term uint64, writes []Write) error {
 	return nil
 }
 
-// Settle ends the transaction with what was stored last.
+// EndLocally ends the transaction together with the last write.
 func (s *fakeShard) Settle(term uint64, e *End) func(context.Context) []Member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,7 +187,8 @@ func begin(t *testing.T, h *Host) Producer {
 	return p
 }
 
-// TestHost runs transactions whose members can't be reached at first: the next one waits for that, and a new producer, too.
+// TestHost runs transactions whose members are unreachable at first. The next transaction and a new producer both wait
+// for the markers.
 func TestHost(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newFakeShard()
@@ -222,7 +224,8 @@ func TestHost(t *testing.T) {
 	})
 }
 
-// TestHostSettles: a transaction in the coordinator's own shard takes two waits for the disk, one for what it wrote and one for its end.
+// TestHostEndsLocalTransactions: a transaction in the coordinator's own shard waits for the disk twice, once for its
+// records and once for its end.
 func TestHostSettles(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newFakeShard()
@@ -239,7 +242,7 @@ func TestHostSettles(t *testing.T) {
 			if err != nil || term != 1 || time.Since(began) > 0 {
 				t.Fatalf("term %d, %v, after %v", term, err, time.Since(began))
 			}
-			time.Sleep(2 * time.Millisecond) // for the end of the transaction before, and for the records that follow
+			time.Sleep(2 * time.Millisecond) // for the previous transaction's end, and for the following records
 			began = time.Now()
 			if p, err = h.End(t.Context(), &Ending{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil || time.Since(began) != time.Millisecond {
 				t.Fatalf("%v after %v", err, time.Since(began))
@@ -255,7 +258,7 @@ func TestHostSettles(t *testing.T) {
 	})
 }
 
-// TestHostFails: what was not stored has not happened, and nobody was told that it had.
+// TestHostFails: a failed write has no effect and is never acknowledged.
 func TestHostFails(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newFakeShard()
@@ -276,7 +279,8 @@ func TestHostFails(t *testing.T) {
 	})
 }
 
-// TestHostMoves: the next coordinator tells the decisions of the last one, ends what takes too long, and the old one decides nothing more.
+// TestHostMoves: the next coordinator sends its predecessor's markers and aborts timed-out transactions, and the old
+// one makes no more decisions.
 func TestHostMoves(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newFakeShard()

@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// Init is what an InitProducerId request asks for.
+// Init is an InitProducerId request.
 type Init struct {
 	ID      string
 	Timeout time.Duration
-	// Had is the producer that the client goes on from after an error (KIP-360); NoProducer: it begins, and fences all others.
+	// Had is the client's current producer when it recovers from an error (KIP-360). NoProducer starts a new producer
+	// and fences all others.
 	Had Producer
-	// Fresh is a producer id that nobody has; -1: the caller gets one if errNeedsProducerID asks for it.
+	// Fresh is an unused producer id, or -1. The caller allocates one if the call returns errNeedsProducerID.
 	Fresh int64
 }
 
-// maxIDBytes bounds a transactional id; in Kafka's protocol it is the length of a string.
+// maxIDBytes limits a transactional id to the maximum string length of the Kafka protocol.
 const maxIDBytes = math.MaxInt16
 
-// Init gives a transactional id to a producer. A transaction that is under way is aborted first: the answer is ErrConcurrent, and the
-// same request works when that is done.
+// Init assigns a transactional id to a producer. An ongoing transaction is aborted first: Init returns ErrConcurrent,
+// and a retry succeeds once the abort has completed.
 func (m *Machine) Init(now time.Time, r *Init) (Producer, Effects, error) {
 	switch {
 	case r.ID == "" || len(r.ID) > maxIDBytes:
@@ -47,7 +48,7 @@ func (m *Machine) Init(now time.Time, r *Init) (Producer, Effects, error) {
 	return t.producer, m.take(t), nil
 }
 
-// init finds the producer that the id has from now on.
+// init determines the id's next producer id and epoch.
 func (t *transaction) init(m *Machine, now time.Time, r *Init) error {
 	begins := r.Had == NoProducer
 	known := t.producer.Epoch == -1 || r.Had.ID == t.producer.ID || r.Had.ID == t.previous && exhausted(r.Had.Epoch)
@@ -77,10 +78,11 @@ func (t *transaction) init(m *Machine, now time.Time, r *Init) error {
 	return nil
 }
 
-// fence aborts a transaction whose producer shall not go on with it. The same producer may get the next epoch, if nobody else does before.
+// fence aborts a transaction and bumps the epoch. The same producer may still claim the new epoch, unless another
+// producer initializes first.
 func (t *transaction) fence(m *Machine, now time.Time) {
 	if t.last = t.producer.Epoch; exhausted(t.last) {
-		t.last = -1 // the epoch after it is nobody's
+		t.last = -1 // the next epoch is reserved for fencing
 	}
 	if t.producer.Epoch < math.MaxInt16 {
 		t.producer.Epoch++

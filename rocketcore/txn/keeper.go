@@ -2,31 +2,34 @@ package txn
 
 import "context"
 
-// Keeper is the shard that keeps what a coordinator decides, as seen by its Host. All methods may be called from any goroutine.
+// Storage is a Host's view of the shard that stores its transactions. All methods are safe for concurrent use.
 type Keeper interface {
-	// Leadership says under which term this node leads the shard; false if it does not.
+	// Leadership returns the term in which this node leads the shard, or false if it is not the leader.
 	Leadership() (term uint64, leads bool)
-	// Lead calls f in each term in which this node leads the shard, with a context that ends with that leadership. It returns when ctx ends.
+	// Lead calls f for each term in which this node leads the shard, with a context that is canceled when that
+	// leadership ends. It returns when ctx is done.
 	Lead(ctx context.Context, f func(ctx context.Context, term uint64))
-	// Barrier returns when everything is applied here that was committed anywhere.
+	// Barrier returns when all committed entries have been applied locally.
 	Barrier(ctx context.Context) error
 	// Records yields the records of transactional ids.
 	Records(yield func(id string, record []byte) error) error
-	// WaitRoom returns when the shard takes more, or has not done so for long.
+	// WaitCapacity returns when the shard accepts more proposals, or after a timeout.
 	WaitRoom(ctx context.Context)
-	// Store hands writes to the shard, to be stored all of them or none, and returns at once. None are stored if the shard is led under another
-	// term than this one by then. What is stored under one term is stored in the order of calls, and so is what Settle and others
-	// propose to the shard under that term. An error says that the shard has not taken them.
+	// Store proposes writes to be stored atomically, and returns immediately. Nothing is stored if the shard's term has
+	// changed. Within a term, proposals are stored in call order, including those of EndLocally and other callers. An
+	// error means that the shard has not accepted the proposal.
 	Store(term uint64, writes []Write) (Storing, error)
-	// Settle ends a transaction in queues that the shard itself has, behind the decision in the same log. It returns at once; the function that it
-	// returns waits, and says which members have heard of the decision, in their order. It is nil if the shard has none of the queues.
+	// EndLocally ends a transaction in the shard's own queues, after the decision in the same log. It returns
+	// immediately. The returned function waits and returns the members that have the marker, in order; it is nil if the
+	// shard has none of the queues.
 	Settle(term uint64, e *End) (settled func(ctx context.Context) []Member)
 }
 
-// Storing is writes on their way.
+// PendingWrite is a batch of in-flight writes.
 type Storing interface {
-	// Done is closed when the outcome is known. Who asks for it has the writes made durable now; else they go with others, or soon.
+	// Done is closed when the outcome is known. Calling Done flushes the writes; otherwise they are flushed with later
+	// ones, or after a short delay.
 	Done() <-chan struct{}
-	// Err is the outcome, after Done; ErrNotCoordinator if the leadership was another one.
+	// Err returns the outcome after Done is closed. It is ErrNotCoordinator if the term has changed.
 	Err() error
 }

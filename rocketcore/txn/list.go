@@ -7,31 +7,31 @@ import (
 	"time"
 )
 
-// Filter says which transactions are asked for. Every field that is set must fit.
+// Filter selects transactions. Every field that is set must match.
 type Filter struct {
-	States    []State // with Limited: only these
+	States    []State // the states to list, if Limited is set
 	Limited   bool
 	Producers []int64
-	Longer    time.Duration // under way for longer; negative: whatever
+	Longer    time.Duration // minimum duration; negative: any
 	Pattern   *regexp.Regexp
 }
 
-// Listed is a line of a list of transactions.
+// Listed is one entry of a transaction listing.
 type Listed struct {
 	ID       string
 	Producer Producer
 	State    State
 }
 
-// Described is everything that is told of a transactional id.
+// Described is the full description of a transactional id.
 type Described struct {
 	Listed
 	Timeout time.Duration
-	Started int64 // ms; -1: it has not begun
+	Started int64 // ms; -1: not started
 	Members []Member
 }
 
-// List returns the transactions that a filter lets through, by their ids.
+// List returns the transactions that match a filter, ordered by id.
 func (m *Machine) List(now time.Time, f *Filter) []Listed {
 	var out []Listed
 	for id, t := range m.all {
@@ -48,7 +48,7 @@ func (m *Machine) List(now time.Time, f *Filter) []Listed {
 	return out
 }
 
-// Describe tells of a transactional id. The errors are ErrNoID and ErrUnknownID.
+// Describe describes a transactional id. The errors are ErrNoID and ErrUnknownID.
 func (m *Machine) Describe(id string) (Described, error) {
 	t := m.all[id]
 	switch {

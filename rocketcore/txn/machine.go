@@ -6,11 +6,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Machine decides about the transactions of one coordinator. It reads no clock, starts nothing and stores nothing: every call brings the
-// time with it, and what follows comes back as Effects. It is for one goroutine at a time.
+// Machine is the state machine for one coordinator's transactions. It has no clock, goroutines or storage: every call
+// takes the current time and returns Effects. It is not safe for concurrent use.
 //
-// It changes its own state at once, and lets what it says wait instead: see Effects. Whoever can't store a Write throws the whole machine
-// away, and with it what was not promised to anybody yet.
+// It updates its state immediately and delays its responses instead; see Effects. If a Write fails, the caller discards
+// the whole machine, losing only unacknowledged changes.
 type Machine struct {
 	opts    Options
 	all     map[string]*transaction
@@ -19,58 +19,60 @@ type Machine struct {
 	out     Effects
 }
 
-// New returns a machine without transactions. The options have their defaults.
+// New returns a machine without transactions. The defaults must already be applied to o.
 func New(o Options) *Machine {
 	return &Machine{opts: o, all: map[string]*transaction{}, ongoing: map[*transaction]struct{}{}}
 }
 
-// Effects are what follows from a call.
+// Effects are the outputs of a call.
 type Effects struct {
 	Writes []Write
-	// After is the number of the Write that must be durable before the caller hears of anything, an error included; 0: none.
+	// After is the number of the Write that must be durable before any result, even an error, is returned to the
+	// client; 0: none.
 	After uint64
-	// Ends are decisions that queues and groups shall hear of, each once the Write of its number is durable.
+	// Ends are the markers to send to queues and groups, each after its Write is durable.
 	Ends []End
 }
 
-// Write is an id's record to be stored in place of the last one, in order of numbers.
+// Write replaces a transactional id's record. Writes must be stored in order of Number.
 type Write struct {
-	Number uint64 // counts from 1
+	Number uint64 // starts at 1
 	ID     string
-	Record []byte // nil: the id is forgotten
+	Record []byte // nil deletes the id
 }
 
-// Producer is who writes: the producer id that a transactional id has, and its epoch. A higher one fences those below.
+// Producer is the producer id and epoch of a transactional id. A higher epoch fences lower ones.
 type Producer struct {
 	ID    int64
 	Epoch int16
 }
 
-// NoProducer stands where there is none.
+// NoProducer is the absent Producer.
 var NoProducer = Producer{-1, -1}
 
-// exhausted says that the epochs of a producer id have come to their end. The last one is left to fence the one before.
+// exhausted reports whether a producer id has run out of epochs. The last epoch is reserved for fencing.
 func exhausted(epoch int16) bool { return epoch >= math.MaxInt16-1 }
 
-// Member is a queue or a group whose offsets a transaction has.
+// Member is a participant of a transaction: a queue, or a group whose offsets it commits.
 type Member struct {
 	Queue message.Queue
 	Group string // "" for a queue
 }
 
-// End is a decision that all members of a transaction have to hear of.
+// End is a transaction's outcome, which must be sent to all its members.
 type End struct {
 	ID       string
 	Producer Producer
-	// Bumped says that the epoch is not that of the transaction, but the one from which on the producer goes on: whoever comes with a lower
-	// one is late.
+	// Bumped means that the epoch is the producer's next one rather than the transaction's. Requests with a lower epoch
+	// are stale.
 	Bumped  bool
 	Commit  bool
 	Members []Member
-	Number  uint64 // of the Write that has the decision
+	Number  uint64 // number of the Write that holds the decision
 }
 
-// find returns what a producer may use. The error is ErrUnknownProducer or ErrFenced.
+// find returns the transaction of id, and checks that p is its current producer. The errors are ErrNoID,
+// ErrUnknownProducer and ErrFenced.
 func (m *Machine) find(id string, p Producer) (*transaction, error) {
 	t := m.all[id]
 	switch {
@@ -84,7 +86,7 @@ func (m *Machine) find(id string, p Producer) (*transaction, error) {
 	return t, nil
 }
 
-// take returns the effects of the call that has been decided. What it says of t waits for everything that was decided about t.
+// take returns and resets the effects of the current call. The result must wait for all earlier writes of t.
 func (m *Machine) take(t *transaction) Effects {
 	out := m.out
 	if t != nil {
@@ -94,7 +96,7 @@ func (m *Machine) take(t *transaction) Effects {
 	return out
 }
 
-// store has t's record written as it is now.
+// store queues a write of t's current record.
 func (m *Machine) store(t *transaction) {
 	m.writes++
 	t.written = m.writes
@@ -106,13 +108,13 @@ func (m *Machine) store(t *transaction) {
 	}
 }
 
-// Len is the number of transactional ids, Ongoing that of transactions under way.
+// Len returns the number of transactional ids.
 func (m *Machine) Len() int { return len(m.all) }
 
-// Ongoing is the number of transactions under way.
+// Ongoing returns the number of ongoing transactions.
 func (m *Machine) Ongoing() int { return len(m.ongoing) }
 
-// Load takes a transaction from its record. Its decision is told again, if not all are known to have heard of it.
+// Load restores a transaction from its record. If it is decided but not complete, its markers are sent again.
 func (m *Machine) Load(id string, record []byte) (Effects, error) {
 	t := &transaction{id: id}
 	if err := t.decode(record); err != nil {

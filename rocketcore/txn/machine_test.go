@@ -16,7 +16,7 @@ var (
 	some = []Member{{Queue: message.Queue{Number: 1}}}
 )
 
-// at makes a machine in which the id "tx" is in a state, with producer 7 and an epoch.
+// at returns a machine in which the id "tx" has the given state, producer id 7 and the given epoch.
 func at(t *testing.T, state State, epoch int16, change func(*transaction)) *Machine {
 	t.Helper()
 	x := &transaction{id: "tx", state: state, producer: Producer{7, epoch}, last: epoch - 1, previous: -1, next: -1, timeout: time.Minute, started: now.UnixMilli(), updated: now.UnixMilli()}
@@ -33,9 +33,9 @@ func at(t *testing.T, state State, epoch int16, change func(*transaction)) *Mach
 	return m
 }
 
-// TestEnd is the table of KIP-890: what EndTxn answers in which state, to a client that asks for the first time and to one that has not heard
-// the answer, whose epoch is the one before. A client that aborts a transaction into which nothing was written may do so before all have heard
-// of the last one's end, and waits; Apache Kafka takes it for fenced.
+// TestEnd checks the table of KIP-890: the result of EndTxn in each state, for a first request and for a retry with the
+// previous epoch. A client may abort an empty transaction before the previous one's markers are written, and then
+// waits; Apache Kafka treats it as fenced.
 func TestEnd(t *testing.T) {
 	type outcome struct {
 		err   error
@@ -44,7 +44,7 @@ func TestEnd(t *testing.T) {
 	for _, tc := range []struct {
 		state State
 		bumps bool
-		// for an abort and a commit: with the epoch before, and with the present one
+		// abort and commit, each with the previous and the current epoch
 		abortAgain, abort, commitAgain, commit outcome
 	}{
 		{Empty, true, outcome{ErrFenced, Empty}, outcome{nil, CompleteAbort}, outcome{ErrFenced, Empty}, outcome{ErrInvalidState, Empty}},
@@ -77,8 +77,8 @@ func TestEnd(t *testing.T) {
 	}
 }
 
-// TestEndAfterAnother: a client whose transactional id another one has taken is fenced, also if that one's transactions leave the epoch as it is,
-// so that the first one's epoch is the one before.
+// TestEndAfterTakeover: a client is fenced after another has taken its transactional id, even if the successor does not
+// bump epochs, so that the first client's epoch looks like a retry.
 func TestEndAfterAnother(t *testing.T) {
 	for _, state := range []State{Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort} {
 		for _, commit := range []bool{false, true} {
@@ -90,7 +90,7 @@ func TestEndAfterAnother(t *testing.T) {
 	}
 }
 
-// TestInit says who gets a transactional id, and with which epoch.
+// TestInit checks which producer gets a transactional id, and with which epoch.
 func TestInit(t *testing.T) {
 	const last = math.MaxInt16 - 1
 	rotated := func(x *transaction) { x.previous, x.last = 3, last }
@@ -149,7 +149,7 @@ func TestInit(t *testing.T) {
 	}
 }
 
-// TestLastEpochs: a producer whose epochs have come to their end gets another id with the end of its transaction.
+// TestLastEpochs: a producer whose epochs are exhausted gets a new id when its transaction ends.
 func TestLastEpochs(t *testing.T) {
 	const last = math.MaxInt16 - 1
 	m := at(t, Ongoing, last, nil)
@@ -215,7 +215,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestTimeoutsAndExpiry: a transaction may take as long as its producer has said, and an id is kept until nobody has used it for long.
+// TestTimeoutsAndExpiry: a transaction may run until its timeout, and an id is kept until it has been idle for the
+// expiration time.
 func TestTimeoutsAndExpiry(t *testing.T) {
 	m := at(t, Ongoing, 5, nil)
 	if e, late := m.Timeouts(now.Add(time.Minute)); len(late)+len(e.Ends) > 0 {

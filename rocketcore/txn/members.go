@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// maxMemberBytes bounds what the members of one transaction take in its record, which is written anew whenever some are added.
+// maxMemberBytes limits the size of a transaction's members in its record, which is rewritten on every addition.
 const maxMemberBytes = 8 << 20
 
-// Add takes queues and groups into a producer's transaction, and begins it if it has not begun (AddPartitionsToTxn, AddOffsetsToTxn, and
-// in version 2 of transactions Produce and TxnOffsetCommit).
+// Add adds queues and groups to a producer's transaction, starting it if necessary. It serves AddPartitionsToTxn and
+// AddOffsetsToTxn and, in transaction version 2, Produce and TxnOffsetCommit.
 func (m *Machine) Add(now time.Time, id string, p Producer, members []Member) (Effects, error) {
 	t, err := m.find(id, p)
 	switch {
@@ -51,7 +51,7 @@ func (t *transaction) lacks(members []Member) (n int) {
 	return n
 }
 
-// Verify says of each member whether the producer's transaction has it.
+// Verify reports for each member whether it belongs to the producer's transaction.
 func (m *Machine) Verify(id string, p Producer, members []Member) (has []bool, e Effects, err error) {
 	if m.opts.InjectedFaults.VerifyAnything {
 		return slices.Repeat([]bool{true}, len(members)), m.take(nil), nil

@@ -14,9 +14,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// world is a coordinator, the queues and the producers of a random history. The coordinator's disk gets its writes later, in order, and a
-// crash takes those that it has not got. Every message between them may be late, and answers may be lost. Queue 0 lies in the coordinator's own
-// shard: what it stores stands in the same log, behind what the coordinator had decided by then.
+// world holds the coordinator, queues and producers of a random history. The coordinator's writes reach the disk later,
+// in order, and a crash loses those that have not. Any message may be delayed, and responses may be lost. Queue 0 is in
+// the coordinator's own shard: its records go into the same log, after the coordinator's earlier decisions.
 type world struct {
 	t       *testing.T
 	r       *rand.Rand
@@ -24,7 +24,7 @@ type world struct {
 	m       *Machine
 	term    int32
 	disk    map[string][]byte
-	writes  []step // on their way to the disk
+	writes  []step // not yet durable
 	durable uint64
 	ends    []telling
 	queues  []*queue
@@ -34,13 +34,13 @@ type world struct {
 	faults
 }
 
-// faults take safeguards away.
+// faults disable safeguards.
 type faults struct {
-	eager   bool // answers leave before the disk has what they say
-	unbound bool // what was to be stored behind a decision is stored without it, too
+	eager   bool // responses are sent before their state is durable
+	unbound bool // a write that must follow a decision is stored even without it
 }
 
-// step is what the log of the coordinator's shard gets: a Write, or something of queue 0.
+// step is an entry in the log of the coordinator's shard: a Write, or an operation on queue 0.
 type step struct {
 	Write
 	do func()
@@ -49,15 +49,15 @@ type step struct {
 // own is the queue in the coordinator's shard.
 const own = 0
 
-// telling is a decision on its way to one member.
+// markerDelivery is a marker in flight to a transaction's members.
 type telling struct {
 	End
 	term int32
-	left map[int32]bool // queues that have not heard of it
-	late []int32        // queues that may hear of it once more
+	left map[int32]bool // queues that have not received it
+	late []int32        // queues that may receive a duplicate
 }
 
-// queue does what a queue has to: it fences by both epochs, and knows which records are open.
+// queue models a partition: it fences by producer and coordinator epoch, and tracks uncommitted records.
 type queue struct {
 	epoch     map[int64]int16
 	term      map[int64]int32
@@ -65,16 +65,16 @@ type queue struct {
 	committed []string
 }
 
-// client is one process of a producer; several may believe that they have the same transactional id.
+// client is one producer process. Several may use the same transactional id.
 type client struct {
 	id       string
 	bumps    bool
 	producer Producer
-	step     int // 0: needs a producer; 1: may begin; 2: adds; 3: writes; 4: ends; 5: is gone
+	step     int // 0: needs a producer id; 1: may begin; 2: adds; 3: writes; 4: ends; 5: has exited
 	tag      string
 	wrote    []int32
 	queue    int32
-	behind   int32 // the term under which its next record has to be stored; 0: any
+	behind   int32 // the term in which its next record must be stored; 0: any
 	commit   bool
 	after    uint64
 	next     func()
@@ -93,7 +93,7 @@ func newWorld(t *testing.T, seed uint64, f faults) *world {
 
 func (w *world) notef(format string, args ...any) { fmt.Fprintf(&w.log, format+"\n", args...) }
 
-// start makes a machine from what the disk has.
+// start loads a machine from the disk.
 func (w *world) start() {
 	w.m = New(Options{}.WithDefaults())
 	w.term++
@@ -109,12 +109,12 @@ func (w *world) start() {
 
 func (w *world) crash() {
 	w.notef("crash: %d steps are lost", len(w.writes))
-	for i := range w.ends { // those that were sent may still arrive
+	for i := range w.ends { // markers that were already sent may still arrive
 		if w.ends[i].Number > w.durable && !w.eager {
-			w.ends[i].left = nil // nobody was sent it
+			w.ends[i].left = nil // it was never sent
 		}
 		for q := range w.ends[i].left {
-			if q != own { // its log does not take them any more
+			if q != own { // the coordinator's own log rejects old markers
 				w.ends[i].late = append(w.ends[i].late, q)
 			}
 		}
@@ -122,7 +122,7 @@ func (w *world) crash() {
 		w.ends[i].left = nil
 	}
 	for _, c := range w.clients {
-		if c.next != nil { // no answer: it asks again
+		if c.next != nil { // no response: the client retries
 			c.next = nil
 		}
 	}
@@ -145,7 +145,7 @@ func (w *world) follow(e Effects) {
 	}
 }
 
-// settle has queue 0 hear of a decision by the coordinator's own log, unless that has another leader when its turn comes.
+// endLocally delivers a marker to queue 0 through the coordinator's own log, unless the leader has changed by then.
 func (w *world) settle(i int) {
 	w.writes = append(w.writes, step{do: func() {
 		if w.ends[i].term == w.term {
@@ -154,7 +154,7 @@ func (w *world) settle(i int) {
 	}})
 }
 
-// sync gives the disk some of the writes.
+// sync makes the first n writes durable.
 func (w *world) sync(n int) {
 	steps := w.writes[:n]
 	w.writes = w.writes[n:]
@@ -179,7 +179,7 @@ func (w *world) sync(n int) {
 	}
 }
 
-// tell has a queue hear of a decision.
+// deliver delivers a marker to a queue.
 func (w *world) tell(i int, q int32) {
 	e := &w.ends[i]
 	to := w.queues[q]
@@ -197,7 +197,7 @@ func (w *world) tell(i int, q int32) {
 		delete(to.open, id)
 		to.epoch[id], to.term[id] = epoch, e.term
 	}
-	switch { // it comes once more
+	switch { // a duplicate delivery
 	case !e.Bumped || w.r.IntN(8) > 0:
 	case q == own:
 		w.settle(i)
@@ -209,7 +209,7 @@ func (w *world) tell(i int, q int32) {
 	}
 }
 
-// answer has a client hear of what was decided, once that may leave.
+// respond delivers a result to a client once it is durable.
 func (w *world) answer(c *client, e Effects, next func()) {
 	w.follow(e)
 	if e.After <= w.durable || w.eager {
@@ -236,7 +236,7 @@ func (w *world) act(c *client) {
 	case 2:
 		q := int32(w.r.IntN(modelQueues))
 		e, err := w.m.Add(w.now, c.id, c.producer, []Member{{Queue: message.Queue{Number: q}}})
-		if err == nil && c.bumps && q == own { // what it writes stands behind that
+		if err == nil && c.bumps && q == own { // its records follow the addition in the log
 			w.follow(e)
 			c.queue, c.behind, c.step = q, w.term, 3
 			return
@@ -265,8 +265,8 @@ func (w *world) act(c *client) {
 	}
 }
 
-// write appends a record to the queue that was added. The queue asks the coordinator, as it does before the first one of each transaction, unless
-// the record comes behind the answer.
+// write appends a record to the added queue. The queue verifies with the coordinator, as it does before each
+// transaction's first record, unless the record follows the addition in the same log.
 func (w *world) write(c *client) {
 	if c.behind == 0 {
 		has, _, err := w.m.Verify(c.id, c.producer, []Member{{Queue: message.Queue{Number: c.queue}}})
@@ -280,7 +280,7 @@ func (w *world) write(c *client) {
 		w.append(c)
 		return
 	}
-	c.after, c.next = math.MaxUint64, func() {} // until the log has it
+	c.after, c.next = math.MaxUint64, func() {} // blocked until the log has the record
 	w.writes = append(w.writes, step{do: func() {
 		c.next = nil
 		if c.behind > 0 && c.behind != w.term && !w.unbound {
@@ -308,7 +308,7 @@ func (w *world) append(c *client) {
 	}
 }
 
-// react says whether a request has succeeded. A client that was fenced begins anew.
+// react reports whether a request succeeded. A fenced client starts over.
 func (w *world) react(c *client, err error) bool {
 	switch {
 	case err == nil:
@@ -321,7 +321,7 @@ func (w *world) react(c *client, err error) bool {
 	return false
 }
 
-// told keeps what a client was promised.
+// acknowledged records the outcome that a client was promised.
 func (w *world) told(c *client) { promises[c.tag] = promise{c.commit, c.wrote} }
 
 type promise struct {
@@ -331,7 +331,7 @@ type promise struct {
 
 var promises map[string]promise
 
-// run plays a history and returns what is wrong in the end.
+// run plays a history and returns any violation found at its end.
 func (w *world) run(steps int) error {
 	promises = map[string]promise{}
 	for _, id := range []string{"a", "a", "b", "c"} {
@@ -376,7 +376,7 @@ func (w *world) tellSome() {
 	}
 }
 
-// judge lets everything come to its end and looks at what the queues have.
+// judge lets all transactions finish and checks the queues' contents.
 func (w *world) judge() error {
 	for range 3 {
 		w.now = w.now.Add(time.Hour)
@@ -432,11 +432,11 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestModelFindsFaults: each safeguard is needed.
+// TestModelFindsFaults: the model detects the removal of each safeguard.
 func TestModelFindsFaults(t *testing.T) {
 	for name, f := range map[string]faults{
-		"what is told before it is durable":                         {eager: true},
-		"what is stored without the decision that it was to follow": {unbound: true},
+		"response before durability":                  {eager: true},
+		"write stored without its preceding decision": {unbound: true},
 	} {
 		found := false
 		for seed := uint64(0); seed < 3000 && !found; seed++ {

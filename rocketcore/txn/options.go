@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// Options of a coordinator. The zero value of a field means its default; names in parentheses are Kafka's.
+// Options configures a coordinator. A zero field selects its default; the names in parentheses are Kafka's.
 type Options struct {
-	MaxTimeout time.Duration // the longest time-out that a producer may ask for (transaction.max.timeout.ms). Default 15 minutes
-	// Expiration is how long an id is kept that nobody uses (transactional.id.expiration.ms). Default 7 days.
+	MaxTimeout time.Duration // upper limit of a producer's transaction timeout (transaction.max.timeout.ms). Default 15 minutes
+	// Expiration is how long an idle transactional id is kept (transactional.id.expiration.ms). Default 7 days.
 	Expiration time.Duration
-	// MaxIDs bounds the transactional ids that one coordinator keeps. Default 200,000.
+	// MaxIDs limits the transactional ids of one coordinator. Default 200,000.
 	MaxIDs int
 
 	InjectedFaults InjectedFaults
 }
 
-// InjectedFaults are deliberate faults that a simulation must detect. Nothing but the tests of test/sim sets them.
+// InjectedFaults are deliberate faults that a simulation must detect. Only the tests in test/sim set them.
 type InjectedFaults struct {
-	// EndAnyEpoch lets fenced producers end the transactions of those that came after them.
+	// EndAnyEpoch lets fenced producers end their successors' transactions.
 	EndAnyEpoch bool
-	// VerifyAnything says of every batch that its transaction has the queue.
+	// VerifyAnything makes every verification succeed.
 	VerifyAnything bool
-	// ForgetDecisions has a coordinator tell nobody of what the one before had decided.
+	// ForgetDecisions makes a new coordinator skip the markers of its predecessor's decisions.
 	ForgetDecisions bool
 }
 
@@ -36,17 +36,17 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// Validate says what is wrong with options that have their defaults.
+// Validate checks options to which the defaults have been applied.
 func (o Options) Validate() error {
 	var errs []error
 	if o.MaxTimeout < time.Millisecond {
-		errs = append(errs, fmt.Errorf("transaction.max.timeout.ms is %v, must be above zero", o.MaxTimeout))
+		errs = append(errs, fmt.Errorf("transaction.max.timeout.ms is %v, must be positive", o.MaxTimeout))
 	}
 	if o.Expiration < time.Millisecond {
-		errs = append(errs, fmt.Errorf("transactional.id.expiration.ms is %v, must be above zero", o.Expiration))
+		errs = append(errs, fmt.Errorf("transactional.id.expiration.ms is %v, must be positive", o.Expiration))
 	}
 	if o.MaxIDs < 0 {
-		errs = append(errs, fmt.Errorf("transactional ids of a coordinator are %d, must be above zero", o.MaxIDs))
+		errs = append(errs, fmt.Errorf("transactional id limit is %d, must be positive", o.MaxIDs))
 	}
 	return errors.Join(errs...)
 }

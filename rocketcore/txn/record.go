@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/internal/fields"
 )
 
-// The record of a transactional id. docs/format/coordinate.md describes the bytes.
+// The record of a transactional id. docs/format/coordinate.md describes the format.
 
 const (
 	recordVersion  = 1

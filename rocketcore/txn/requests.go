@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// request is one that a machine decides about, perhaps several times.
+// request is an operation that the machine may run several times.
 type request[T any] struct {
 	id     string // the transactional id
 	decide func(l *leadership, now time.Time, fresh int64) (T, Effects, error)
-	behind bool // who asks has what follows stored behind the decision, and need not wait for that
+	behind bool // the caller's next write follows the decision in the same log, so it need not wait for durability
 }
 
-// ask lets the machine decide and returns when the answer may leave. A request that comes while the transaction before is being ended waits
-// for that for a moment: clients would ask again, but only after a pause of theirs.
+// execute runs a request on the machine and returns when its result is durable. If the previous transaction is still
+// completing, it waits briefly, which is faster than the client's retry backoff.
 func ask[T any](ctx context.Context, h *Host, r request[T]) (T, error) {
 	var none T
 	fresh := int64(-1)
@@ -52,7 +52,7 @@ func ask[T any](ctx context.Context, h *Host, r request[T]) (T, error) {
 	}
 }
 
-// Init gives a transactional id to a producer; see Machine.Init. Fresh is filled in.
+// Init assigns a transactional id to a producer; see Machine.Init. It fills in Fresh.
 func (h *Host) Init(ctx context.Context, r *Init) (Producer, error) {
 	return ask(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
 		r.Fresh = fresh
@@ -60,14 +60,14 @@ func (h *Host) Init(ctx context.Context, r *Init) (Producer, error) {
 	}})
 }
 
-// Add takes queues and groups into a producer's transaction; see Machine.Add. It returns the coordinator's epoch.
+// Add adds queues and groups to a producer's transaction; see Machine.Add. It returns the coordinator epoch.
 func (h *Host) Add(ctx context.Context, id string, p Producer, members []Member) (epoch int32, err error) {
 	term, err := h.add(ctx, id, p, members, false)
 	return int32(term), err
 }
 
-// AddBehind is Add for who stores something in the coordinator's own shard next, bound to the term that it returns. So it need not wait: the log
-// has what was decided here before that. Everybody else has to.
+// AddBehind is Add for a caller whose next write goes to the coordinator's own shard, bound to the returned term. It
+// does not wait for durability, because the addition precedes that write in the log. All other callers must use Add.
 func (h *Host) AddBehind(ctx context.Context, id string, p Producer, members []Member) (term uint64, err error) {
 	return h.add(ctx, id, p, members, true)
 }
@@ -79,7 +79,7 @@ func (h *Host) add(ctx context.Context, id string, p Producer, members []Member,
 	}})
 }
 
-// Verify says of each member whether the producer's transaction has it, and returns the coordinator's epoch.
+// Verify reports for each member whether it belongs to the producer's transaction, and returns the coordinator epoch.
 func (h *Host) Verify(ctx context.Context, id string, p Producer, members []Member) (has []bool, epoch int32, err error) {
 	epoch, err = ask(ctx, h, request[int32]{id: id, decide: func(l *leadership, _ time.Time, _ int64) (int32, Effects, error) {
 		var e Effects
@@ -90,7 +90,8 @@ func (h *Host) Verify(ctx context.Context, id string, p Producer, members []Memb
 	return has, epoch, err
 }
 
-// End decides about a producer's transaction; see Machine.End. Fresh is filled in. Its members hear of the decision later.
+// End commits or aborts a producer's transaction; see Machine.End. It fills in Fresh. The markers are sent
+// asynchronously.
 func (h *Host) End(ctx context.Context, r *Ending) (Producer, error) {
 	return ask(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
 		r.Fresh = fresh
@@ -98,13 +99,13 @@ func (h *Host) End(ctx context.Context, r *Ending) (Producer, error) {
 	}})
 }
 
-// List returns the transactions that a filter lets through.
+// List returns the transactions that match a filter.
 func (h *Host) List(f *Filter) (listed []Listed, err error) {
 	err = h.with(func(m *Machine) { listed = m.List(h.cfg.Now(), f) })
 	return listed, err
 }
 
-// Describe tells of a transactional id.
+// Describe describes a transactional id.
 func (h *Host) Describe(id string) (d Described, err error) {
 	if absent := h.with(func(m *Machine) { d, err = m.Describe(id) }); absent != nil {
 		return d, absent
@@ -112,7 +113,7 @@ func (h *Host) Describe(id string) (d Described, err error) {
 	return d, err
 }
 
-// with looks at the machine, or says why there is none.
+// with calls inspect under the lock, or returns the reason why there is no machine.
 func (h *Host) with(look func(*Machine)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -2,15 +2,16 @@ package txn
 
 import "time"
 
-// Standing is what a record says of the latest transaction of its id.
+// RecordSummary summarizes the latest transaction in a transactional id's record.
 type Standing struct {
 	Ongoing bool
 	Timeout time.Duration
-	// Committed is the producer with the epoch that was committed, and was that transaction's alone; NoProducer if there is none.
+	// Committed is the producer id and epoch of the committed transaction, if no other transaction used that epoch;
+	// otherwise NoProducer.
 	Committed Producer
 }
 
-// ReadRecord reads the record of a transactional id that no coordinator has loaded.
+// ReadRecord decodes a transactional id's record without a coordinator.
 func ReadRecord(id string, record []byte) (Standing, error) {
 	t := &transaction{id: id}
 	if err := t.decode(record); err != nil {
@@ -23,7 +24,7 @@ func ReadRecord(id string, record []byte) (Standing, error) {
 	switch t.state {
 	case PrepareCommit:
 		s.Committed = Producer{t.producer.ID, t.last}
-	case CompleteCommit: // another producer id may have taken the place since
+	case CompleteCommit: // the producer id may have been replaced since
 		s.Committed = Producer{t.previous, t.last}
 	}
 	return s, nil

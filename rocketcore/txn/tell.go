@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// tellTimeout bounds one attempt to tell all members of a transaction how it has ended.
+	// markerTimeout limits one attempt to send a transaction's markers to all members.
 	tellTimeout = 10 * time.Second
-	// The time until the next attempt doubles.
+	// The retry backoff doubles from firstPause up to maxPause.
 	firstPause = 10 * time.Millisecond
 	maxPause   = time.Second
-	// complainAfter is when the log hears of a transaction that can't be ended everywhere, and how often.
+	// markerWarnInterval is the delay before, and between, warnings about undelivered markers.
 	complainAfter = 30 * time.Second
 )
 
-// tell ends a transaction in all its members, and tries again until all have heard of it or the leadership ends. A member that can't be
-// reached delays nobody but those who use it in this transaction. Settled, unless it is nil, says which members hear of it by the coordinator's
-// own shard.
+// sendMarkers ends a transaction in all its members, retrying until all have the marker or leadership ends. An
+// unreachable member delays only the transactions that include it. If local is not nil, it returns the members that get
+// the marker through the coordinator's own shard.
 func (h *Host) tell(l *leadership, e *End, settled func(context.Context) []Member) {
 	began := h.cfg.Now()
 	if h.durable(l.ctx, l, e.Number) != nil {
@@ -40,7 +40,7 @@ func (h *Host) tell(l *leadership, e *End, settled func(context.Context) []Membe
 		}
 		if now := h.cfg.Now(); now.Sub(complained) >= complainAfter {
 			complained = now
-			h.log.Warn("a transaction is decided, and not all of its partitions and groups could be told yet", "transactional_id",
+			h.log.Warn("transaction markers not yet written to all partitions and groups", "transactional_id",
 				fmt.Sprintf("%.100q", e.ID), "left", len(left), "for", now.Sub(began).Round(time.Second), "err", err)
 		}
 		select {
@@ -61,7 +61,7 @@ func (h *Host) tell(l *leadership, e *End, settled func(context.Context) []Membe
 	h.counters.ending.Observe(h.cfg.Now().Sub(began).Seconds())
 	_ = h.decide(func(now *leadership) Effects {
 		if now != l {
-			return Effects{} // what it has loaded is told again
+			return Effects{} // the reloaded machine sends the markers again
 		}
 		effects := l.machine.Ended(h.cfg.Now(), e)
 		if c := l.complete[e.ID]; c != nil {
@@ -72,7 +72,7 @@ func (h *Host) tell(l *leadership, e *End, settled func(context.Context) []Membe
 	})
 }
 
-// without is the decision for the members who have not heard of it. Heard has some of them, in their order.
+// without returns e without the members in done, which must be a subsequence of e.Members.
 func (e *End) without(heard []Member) *End {
 	rest := *e
 	rest.Members = slices.DeleteFunc(slices.Clone(e.Members), func(m Member) bool {
@@ -85,10 +85,10 @@ func (e *End) without(heard []Member) *End {
 	return &rest
 }
 
-// completeWait is how long a request waits for the end of the transaction before; clients try again after it.
+// completeWait is how long a request waits for the previous transaction to complete. After that, the client retries.
 const completeWait = time.Second
 
-// completion returns a channel that is closed when the transaction of an id that is being ended is complete.
+// completion returns a channel that is closed when the id's ending transaction is complete.
 func (h *Host) completion(id string) <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -7,48 +7,49 @@ import (
 	"time"
 )
 
-// State is where a transaction stands; the names are those that tools show.
+// State is a transaction's state, named as in Kafka's tools.
 type State uint8
 
-// The states. Kafka has two more, Dead and PrepareEpochFence, in which nobody ever sees a transaction.
+// Transaction states. Kafka's other two, Dead and PrepareEpochFence, are never visible to clients.
 const (
-	Empty          State = iota // a producer has the id and has begun nothing
-	Ongoing                     // it has members
-	PrepareCommit               // committed; not all members are known to have heard of it
-	PrepareAbort                // aborted, the same
-	CompleteCommit              // committed everywhere
+	Empty          State = iota // a producer is initialized and has not started a transaction
+	Ongoing                     // the transaction has members
+	PrepareCommit               // committed; markers may be outstanding
+	PrepareAbort                // aborted; markers may be outstanding
+	CompleteCommit              // committed, and all markers are written
 	CompleteAbort
 )
 
 var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"}
 
-// String is the name that tools show.
+// String returns the name that tools show.
 func (s State) String() string { return stateNames[s] }
 
-// ending says that the decision is on its way.
+// ending reports whether the transaction is decided but its markers may be outstanding.
 func (s State) ending() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// transaction is a transactional id with its latest transaction. Owned by its machine.
+// transaction is a transactional id with its latest transaction. It is owned by its machine.
 type transaction struct {
 	id       string
 	state    State
-	producer Producer // who has the id now; the epoch is -1 before the first one
-	// last is the epoch with which the present one was asked for, -1 if it was asked for without one. A producer that comes with it again has
-	// not heard the answer.
+	producer Producer // the current producer; its epoch is -1 before the first Init
+	// last is the epoch in the request that produced the current epoch, or -1 if it had none. A request with this epoch
+	// is a retry after a lost response.
 	last int16
-	// previous is the producer id before, for a producer that has not heard of the present one.
+	// previous is the former producer id, for a producer that has not received the current one.
 	previous int64
-	// next takes the place of the producer id when the transaction is complete, because the epochs have come to their end; -1: it stays.
+	// next replaces the producer id when the transaction completes, because its epochs are exhausted; -1: no
+	// replacement.
 	next    int64
 	timeout time.Duration
 	members map[Member]struct{}
-	bumped  bool  // the epoch has risen with the decision
-	started int64 // when the transaction began, ms; -1: it has not
+	bumped  bool  // the decision bumped the epoch
+	started int64 // start time in ms; -1: not started
 	updated int64 // ms
 	written uint64
 }
 
-// end is the decision as the members hear it.
+// end returns the marker for the transaction's members.
 func (t *transaction) end() End {
 	return End{ID: t.id, Producer: t.producer, Bumped: t.bumped, Commit: t.state == PrepareCommit, Members: t.sorted(), Number: t.written}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// shown writes shares as "a0 a1 | b0".
+// shown formats an assignment as "a0 a1 | b0".
 func shown(shares [][]message.Queue) string {
 	var members []string
 	for _, share := range shares {
@@ -75,7 +75,7 @@ func TestAssignors(t *testing.T) {
 	}
 }
 
-// TestEveryPartitionHasOneMember checks what holds for any group, and what Uniform promises beyond that.
+// TestEveryPartitionHasOneMember checks the properties of every assignor, and the additional guarantees of Uniform.
 func TestEveryPartitionHasOneMember(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for round := range 400 {
@@ -112,7 +112,7 @@ func TestEveryPartitionHasOneMember(t *testing.T) {
 			if !alike {
 				continue
 			}
-			for i := range rest { // members only get more when one goes
+			for i := range rest { // when a member leaves, the others only gain partitions
 				for _, q := range rest[i].Has {
 					if !slices.Contains(after[i], q) {
 						t.Fatalf("a member went, and another lost %v: %s became %s", q, shown(first), shown(after))

@@ -1,18 +1,19 @@
-// Package assignor shares partitions out among the members of a consumer group, for groups whose coordinator does that (KIP-848).
+// Package assignor assigns partitions to the members of a group with server-side assignment (KIP-848).
 //
-// Each assignor is a pure function of who is there, what each member reads, what there is to read and, for [Uniform], who has what now:
+// Each assignor is a pure function of the members, their subscriptions, the topics and, for [Uniform] and [Simple], the
+// current assignment:
 //
 //	shares := assignor.Uniform(topics, members)
-//	// members[i] shall have shares[i]
+//	// shares[i] is the assignment of members[i]
 //
-// Every partition that somebody reads goes to exactly one member, but with [Simple], which is for share groups (KIP-932).
+// Every subscribed partition goes to exactly one member, except with [Simple], which is for share groups (KIP-932).
 package assignor
 
 import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Topic is a topic that somebody reads.
+// Topic is a subscribed topic.
 type Topic struct {
 	ID         message.TopicID
 	Partitions int32
@@ -22,12 +23,12 @@ type Topic struct {
 type Member struct {
 	ID       string
 	Instance string          // "" for a dynamic member
-	Topics   []int           // what it reads: indices of topics, ascending
-	Has      []message.Queue // what it has now, in ascending order; topics that are gone may be among them
+	Topics   []int           // its subscription: indexes into topics, ascending
+	Has      []message.Queue // its current assignment, ascending; may include deleted topics
 }
 
-// An Assignor shares out. What member i shall have comes in place i, in ascending order.
+// An Assignor computes an assignment. Element i of the result holds the partitions of member i, in ascending order.
 type Assignor func(topics []Topic, members []Member) [][]message.Queue
 
-// ByName are the assignors as clients and settings name them (group.consumer.assignors).
+// ByName maps the names that clients and settings use (group.consumer.assignors) to assignors.
 var ByName = map[string]Assignor{"uniform": Uniform, "range": Range}

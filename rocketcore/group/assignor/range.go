@@ -7,11 +7,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Range gives each member a range of each topic that it reads. Members that read the same topics with as many partitions get the same numbers of
-// all of them, so that records with the same key meet in one member.
+// Range assigns each member a range of each topic that it subscribes to. Topics with the same subscribers and partition
+// count are co-partitioned, so records with the same key go to the same member.
 //
-// Members take their ranges in the order of their ids, static ones first and by their instance ids: these keep their ranges when their processes are
-// started anew.
+// Members get their ranges in order of their ids. Static members come first, ordered by instance id, so they keep their
+// ranges across restarts.
 func Range(topics []Topic, members []Member) [][]message.Queue {
 	order := make([]int, len(members))
 	readers := make([]int32, len(topics))

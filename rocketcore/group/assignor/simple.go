@@ -6,10 +6,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Simple shares partitions out among the members of a share group (KIP-932), where a partition may have several of them.
+// Simple assigns partitions to the members of a share group (KIP-932), where a partition may have several members.
 //
-// Each partition has a member, and all have as many, but for some that have one less. So it is with members that all read the same topics; where
-// they don't, it is so for each topic. A member keeps what it has as long as that allows it.
+// Every partition gets a member, and the members' partition counts differ by at most one. If subscriptions differ, this
+// holds per topic. A member keeps its partitions as far as the balance allows.
 func Simple(topics []Topic, members []Member) [][]message.Queue {
 	shares := make([][]message.Queue, len(members))
 	if len(members) == 0 {
@@ -50,12 +50,12 @@ func partitions(topics []Topic) (all []message.Queue) {
 	return all
 }
 
-// deal gives partitions to members that all read them.
+// deal assigns partitions to members that all subscribe to them.
 func deal(queues []message.Queue, readers []int, members []Member, shares [][]message.Queue) {
 	if len(queues) == 0 || len(readers) == 0 {
 		return
 	}
-	each := (len(readers) + len(queues) - 1) / len(queues) // members of a partition
+	each := (len(readers) + len(queues) - 1) / len(queues) // members per partition
 	least, extra := each*len(queues)/len(readers), each*len(queues)%len(readers)
 	taken, index := make([]int, len(queues)), make(map[message.Queue]int, len(queues))
 	for i, q := range queues {
@@ -87,7 +87,7 @@ func deal(queues []message.Queue, readers []int, members []Member, shares [][]me
 		}
 	}
 	turn := 0
-	for round := 1; round <= each; round++ { // in the first one, each partition gets a member
+	for round := 1; round <= each; round++ { // the first round gives every partition a member
 		for at := range queues {
 			for tries := 0; taken[at] < round && tries < len(readers); tries++ {
 				r := turn % len(readers)

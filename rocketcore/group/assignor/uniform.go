@@ -8,10 +8,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Uniform gives all members as many partitions as it can, and moves as few as that allows.
+// Uniform balances the partitions across members, moving as few as possible.
 //
-// Where all read the same topics, the numbers of two members differ by one at most. Where they don't, no single partition could go to another member
-// and make the two more equal.
+// If all members have the same subscription, their partition counts differ by at most one. Otherwise, no single
+// partition can be moved to another member to improve the balance between the two.
 func Uniform(topics []Topic, members []Member) [][]message.Queue {
 	if len(members) == 0 {
 		return nil
@@ -29,7 +29,7 @@ func Uniform(topics []Topic, members []Member) [][]message.Queue {
 	return u.shares
 }
 
-// uniform is one assignment in the making.
+// uniform is the state of one assignment computation.
 type uniform struct {
 	topics  []Topic
 	members []Member
@@ -50,7 +50,7 @@ func newUniform(topics []Topic, members []Member) *uniform {
 	return u
 }
 
-// keep leaves a member at most so many of the partitions that it has and may have.
+// keep lets a member retain up to limit of its current partitions that are still valid for it.
 func (u *uniform) keep(member, most int) {
 	for _, q := range u.members[member].Has {
 		if len(u.shares[member]) >= most {
@@ -67,7 +67,7 @@ func (u *uniform) keep(member, most int) {
 	}
 }
 
-// even shares out among members that all read the same: each gets the same number, and some one more.
+// even assigns to members with identical subscriptions: all get the same number of partitions, and some get one more.
 func (u *uniform) even() {
 	total := 0
 	for _, t := range u.members[0].Topics {
@@ -82,7 +82,7 @@ func (u *uniform) even() {
 			extra--
 		}
 	}
-	var open []int // members that get more, in order
+	var open []int // members below their quota, in order
 	for i := range u.members {
 		if quota[i] == least && extra > 0 {
 			quota[i]++
@@ -92,7 +92,7 @@ func (u *uniform) even() {
 			open = append(open, i)
 		}
 	}
-	// Dealt out one by one, so that each member gets some of every topic.
+	// Assign round-robin, so that each member gets some of every topic.
 	turn := 0
 	for q := range u.free {
 		turn %= len(open)
@@ -105,7 +105,7 @@ func (u *uniform) even() {
 	}
 }
 
-// free yields the partitions that nobody has, of topics that somebody reads.
+// free yields the unassigned partitions of subscribed topics.
 func (u *uniform) free(yield func(message.Queue) bool) {
 	read := make([]bool, len(u.topics))
 	for i := range u.members {
@@ -122,8 +122,9 @@ func (u *uniform) free(yield func(message.Queue) bool) {
 	}
 }
 
-// uneven shares out among members that read different topics: what nobody has goes to the reader with the fewest partitions, topics with few
-// readers first; then partitions move as long as that makes two members more equal.
+// uneven assigns to members with different subscriptions. Each unassigned partition goes to the subscriber with the
+// fewest partitions, starting with the topics that have the fewest subscribers. Partitions then move as long as that
+// improves the balance.
 func (u *uniform) uneven() {
 	readers := make([][]int, len(u.topics))
 	for i := range u.members {
@@ -145,7 +146,7 @@ func (u *uniform) uneven() {
 			}
 		}
 	}
-	for moved := true; moved; { // ends: each move makes the sum of the squares smaller
+	for moved := true; moved; { // terminates: each move decreases the sum of squares
 		moved = false
 		for _, t := range order {
 			for len(readers[t]) > 1 && u.move(t, readers[t]) {
@@ -157,15 +158,15 @@ func (u *uniform) uneven() {
 
 func (u *uniform) compare(a, b int) int { return cmp.Compare(len(u.shares[a]), len(u.shares[b])) }
 
-// move gives a partition of a topic from the reader with the most partitions, among those that have one of the topic, to the one with the fewest;
-// false if that would not make them more equal.
+// move moves one partition of a topic from its most loaded owner to its least loaded subscriber. It returns false if
+// that would not improve the balance.
 func (u *uniform) move(t int, readers []int) bool {
 	to, from, at := slices.MinFunc(readers, u.compare), -1, 0
 	for _, i := range readers {
 		if len(u.shares[i]) < len(u.shares[to])+2 || from >= 0 && len(u.shares[i]) <= len(u.shares[from]) {
 			continue
 		}
-		// The last one: what the member got just now rather than what it had.
+		// Take the last one: prefer a newly assigned partition over one that the member already owned.
 		for n := len(u.shares[i]) - 1; n >= 0; n-- {
 			if u.shares[i][n].Topic == u.topics[t].ID {
 				from, at = i, n
