@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// openForConsumerGroups opens a broker that wants heartbeats of the consumer protocol (KIP-848) all the time.
+// openForConsumerGroups opens a broker with a very short heartbeat interval for the consumer protocol (KIP-848).
 func openForConsumerGroups(t *testing.T) *embedded.Broker {
 	t.Helper()
 	const often = 20 * time.Millisecond
@@ -31,8 +31,8 @@ func describeConsumers(t *testing.T, n *embedded.Broker, name string) kadm.Descr
 	return groups[name]
 }
 
-// TestConsumerProtocol: members of an unmodified franz-go come and go, the node starts anew in between, and the coordinator assigns. Every record is
-// read once, nothing has two owners, and who keeps a partition is not disturbed.
+// TestConsumerProtocol: unmodified franz-go members join and leave across a node restart, with server-side assignment.
+// Every record is read once, no partition has two owners, and unchanged partitions are not revoked.
 func TestConsumerProtocol(t *testing.T) {
 	t.Parallel()
 	n := openForConsumerGroups(t)
@@ -62,7 +62,7 @@ func TestConsumerProtocol(t *testing.T) {
 	l.once(900)
 }
 
-// TestGroupsGoOver: a group goes over to the consumer protocol and back while it runs, one member after the other.
+// TestOnlineGroupMigration: a running group migrates to the consumer protocol and back, one member at a time.
 func TestGroupsGoOver(t *testing.T) {
 	for name, balancer := range map[string]kgo.GroupBalancer{"range": kgo.RangeBalancer(), "cooperative-sticky": kgo.CooperativeStickyBalancer()} {
 		t.Run(name, func(t *testing.T) {
@@ -86,7 +86,7 @@ func TestGroupsGoOver(t *testing.T) {
 			produceMany(t, n, "orders", 100, 200)
 			startFranz(t, n, l, "d", "billing", "orders", classic)
 			l.shared(map[string]int{"c": 3, "d": 3})
-			c.stop() // the last one of the consumer protocol
+			c.stop() // the last consumer protocol member
 			l.shared(map[string]int{"d": 6})
 			bubble.Eventually(t, func() bool {
 				d := describeOne(t, groupAdmin(t, n), "billing")

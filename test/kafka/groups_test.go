@@ -23,13 +23,13 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// ledger notes what members of a group own and read.
+// ledger records which partitions a group's members own and which records they read.
 type ledger struct {
 	t  *testing.T
 	mu sync.Mutex
-	// owner of a partition; two owners at once are an error.
+	// owner maps a partition to its owner. Two simultaneous owners fail the test.
 	owner map[string]string
-	// assigned counts how often a member was given something, revoked how often something was taken.
+	// assigned and revoked count each member's assignments and revocations.
 	assigned, revoked map[string]int
 	read              map[string]int // how often a value was read
 }
@@ -59,7 +59,7 @@ func (l *ledger) take(member, topic string, partition int32) {
 	l.revoked[member]++
 }
 
-// owned says how many partitions each of the members owns.
+// owned returns the number of partitions per member.
 func (l *ledger) owned() map[string]int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,7 +70,7 @@ func (l *ledger) owned() map[string]int {
 	return out
 }
 
-// shared waits until these members own so many partitions, and others none.
+// shared waits until the members own the given numbers of partitions, and all others none.
 func (l *ledger) shared(want map[string]int) {
 	l.t.Helper()
 	limit := time.After(5 * time.Minute)
@@ -108,7 +108,7 @@ func (l *ledger) once(n int) {
 	}
 }
 
-// franzMember is a member of a group that reads until it is stopped.
+// franzMember is a group member that consumes until it is stopped.
 type franzMember struct {
 	client *kgo.Client
 	done   chan struct{}
@@ -178,7 +178,8 @@ func produceMany(t *testing.T, n *embedded.Broker, topic string, from, to int) {
 	must.OK(t, client.ProduceSync(t.Context(), records...).FirstErr())
 }
 
-// TestFranzGroups: members of an unmodified franz-go come and go; every record is read once, nothing has two owners.
+// TestFranzGroups: unmodified franz-go members join and leave. Every record is read once, and no partition has two
+// owners.
 func TestFranzGroups(t *testing.T) {
 	for name, balancer := range map[string]kgo.GroupBalancer{
 		"range": kgo.RangeBalancer(), "roundrobin": kgo.RoundRobinBalancer(), "sticky": kgo.StickyBalancer(),
@@ -207,13 +208,13 @@ func TestFranzGroups(t *testing.T) {
 			d := startFranz(t, n, l, "d", "billing", "orders", kgo.Balancers(balancer))
 			l.shared(map[string]int{"d": 6})
 			produceMany(t, n, "orders", 900, 910)
-			l.once(910) // d goes on where the others stopped
+			l.once(910) // d resumes where the others stopped
 			d.stop()
 		})
 	}
 }
 
-// TestTwoGroups: groups don't know of each other.
+// TestTwoGroups: groups are independent of each other.
 func TestTwoGroups(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
@@ -229,7 +230,7 @@ func TestTwoGroups(t *testing.T) {
 	two.once(100)
 }
 
-// TestFranzStatic: a static member's process starts anew, and nobody else notices.
+// TestFranzStatic: restarting a static member does not affect the other members.
 func TestFranzStatic(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
@@ -278,7 +279,7 @@ func describeOne(t *testing.T, admin *kadm.Client, name string) kadm.DescribedGr
 	return groups[name]
 }
 
-// TestRestartOfTheNode: the node starts anew while members are in the middle of rebalances; the group finds itself again.
+// TestGroupSurvivesNodeRestart: the node restarts in the middle of rebalances, and the group recovers.
 func TestRestartOfTheNode(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
@@ -287,12 +288,12 @@ func TestRestartOfTheNode(t *testing.T) {
 	produceMany(t, n, "orders", 0, 60)
 	for i, name := range []string{"a", "b", "c"} {
 		startFranz(t, n, l, name, "billing", "orders")
-		n.Restart() // while it joins
+		n.Restart() // during the join
 		_ = i
 	}
 	l.shared(map[string]int{"a": 2, "b": 2, "c": 2})
 	before := describeOne(t, groupAdmin(t, n), "billing")
-	n.Restart() // while it is stable: nobody has to rebalance
+	n.Restart() // while the group is stable: no rebalance is needed
 	produceMany(t, n, "orders", 60, 120)
 	bubble.Eventually(t, func() bool {
 		l.mu.Lock()
@@ -314,7 +315,7 @@ func ids(g kadm.DescribedGroup) string {
 	return strings.Join(ids, " ")
 }
 
-// saramaMember is a member of a group by sarama.
+// saramaMember is a group member that uses sarama.
 type saramaMember struct {
 	name string
 	l    *ledger
@@ -393,7 +394,7 @@ func startSarama(t *testing.T, n *embedded.Broker, l *ledger, name string, set f
 	return m
 }
 
-// TestSaramaGroups: the same for sarama, in the versions that it speaks.
+// TestSaramaGroups is TestFranzGroups for sarama, in its supported versions.
 func TestSaramaGroups(t *testing.T) {
 	for name, set := range map[string]func(*sarama.Config){
 		"defaults":  func(*sarama.Config) {},
@@ -418,7 +419,7 @@ func TestSaramaGroups(t *testing.T) {
 			produceMany(t, n, "orders", 100, 200)
 			l.once(200)
 			b.stop()
-			if name == "static" { // b's session has to end
+			if name == "static" { // b's session must expire
 				return
 			}
 			l.shared(map[string]int{"a": 4})
@@ -428,7 +429,7 @@ func TestSaramaGroups(t *testing.T) {
 	}
 }
 
-// TestMixedClients: franz-go and sarama in one group, by a protocol that both know.
+// TestMixedClients runs franz-go and sarama in one group, with an assignor that both support.
 func TestMixedClients(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
@@ -445,16 +446,16 @@ func TestMixedClients(t *testing.T) {
 	l.shared(map[string]int{"franz": 4})
 }
 
-// TestOffsetsAreShared: Kafka's clients see what RocketMQ's have committed for a group, and the reverse.
+// TestOffsetsAreShared: Kafka clients see the offsets that RocketMQ clients have committed for a group, and vice versa.
 func TestOffsetsAreShared(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
 	create(t, n, "orders", 3)
-	// A RocketMQ consumer was there, for which the group got its topic for retries.
+	// A RocketMQ consumer joins briefly, which creates the group's retry topic.
 	must.OK(t, heartbeat(t, n, "10.0.0.7@41", "billing").Close())
 	rocketmq, err := client.Dial(t.Context(), n.NameServer)
 	must.OK(t, err)
-	defer func() { _ = rocketmq.Close() }() // everything has its answer
+	defer func() { _ = rocketmq.Close() }() // no request is outstanding
 	coordinates(t, n)
 	admin := groupAdmin(t, n)
 	produceMany(t, n, "orders", 0, 90)
@@ -462,7 +463,7 @@ func TestOffsetsAreShared(t *testing.T) {
 	about := func(code remoting.RequestCode, queue int64) *remoting.Command {
 		return remoting.NewRequest(code).Field("consumerGroup", "billing").Field("topic", "orders").IntField("queueId", queue)
 	}
-	// committed is what a RocketMQ consumer would be told, -1 if there is nothing.
+	// committed returns the offset that a RocketMQ consumer would get, or -1 if there is none.
 	committed := func(queue int64) int64 {
 		t.Helper()
 		answer, err := rocketmq.Ask(t.Context(), about(remoting.QueryConsumerOffset, queue).BoolField("setZeroIfNotFound", false))
@@ -484,7 +485,7 @@ func TestOffsetsAreShared(t *testing.T) {
 			t.Errorf("partition %d: %+v, %v", partition, o, ok)
 		}
 	}
-	bubble.Eventually(t, func() bool { // the coordinator hears a moment later that the consumer has left
+	bubble.Eventually(t, func() bool { // the coordinator learns of the departure asynchronously
 		listed, err := admin.ListGroups(t.Context())
 		must.OK(t, err)
 		return listed["billing"].State == "Empty"
@@ -494,7 +495,7 @@ func TestOffsetsAreShared(t *testing.T) {
 		t.Errorf("lag %d, %v", lags["billing"].Lag.Total(), err)
 	}
 
-	// A Kafka consumer goes on where they are, and commits.
+	// A Kafka consumer resumes from those offsets, and commits.
 	l := newLedger(t)
 	m := startFranz(t, n, l, "a", "billing", "orders")
 	l.once(90 - 7 - 8)
@@ -504,7 +505,7 @@ func TestOffsetsAreShared(t *testing.T) {
 			t.Errorf("queue %d: %d is committed", queue, at)
 		}
 	}
-	// An administrator resets the offsets, back too.
+	// An admin client resets the offsets, also backward.
 	reset := kadm.Offsets{}
 	reset.AddOffset("orders", 0, 3, -1)
 	if _, err := admin.CommitOffsets(t.Context(), "billing", reset); err != nil {
@@ -527,7 +528,7 @@ func TestOffsetsAreShared(t *testing.T) {
 	}
 }
 
-// TestSaramaGroupAdmin: what sarama's administrator asks of groups.
+// TestSaramaGroupAdmin covers the group requests of sarama's admin client.
 func TestSaramaGroupAdmin(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
@@ -576,8 +577,8 @@ func TestSaramaGroupAdmin(t *testing.T) {
 	}
 }
 
-// TestSaramaSeesMembersOfRocketMQ: consumers that take part in a group by RocketMQ's protocol are members for sarama's administrator, alone and
-// beside Kafka's.
+// TestSaramaSeesMembersOfRocketMQ: sarama's admin client sees RocketMQ consumers as group members, alone and together
+// with Kafka members.
 func TestSaramaSeesMembersOfRocketMQ(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
@@ -592,7 +593,7 @@ func TestSaramaSeesMembersOfRocketMQ(t *testing.T) {
 	admin, err := sarama.NewClusterAdmin([]string{n.Kafka}, saramaConfig())
 	must.OK(t, err)
 	defer func() { _ = admin.Close() }()
-	bubble.Eventually(t, func() bool { // the coordinator hears of RocketMQ's consumers a moment later
+	bubble.Eventually(t, func() bool { // the coordinator learns of RocketMQ consumers asynchronously
 		shown, err := admin.DescribeConsumerGroups([]string{"fresh", "mixed"})
 		must.OK(t, err)
 		return len(shown) == 2 && len(shown[0].Members) == 2 && len(shown[1].Members) == 2

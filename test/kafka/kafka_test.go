@@ -1,5 +1,5 @@
-// Package kafka lets unmodified Kafka clients use a broker: sarama in everything that it can do, in the versions that it speaks, and groups
-// of members of sarama and franz-go. What franz-go alone shows of single requests is tested in kafkacompat, next to what serves them.
+// Package kafka tests a broker with unmodified Kafka clients: all of sarama's features in all its versions, and groups
+// of sarama and franz-go members. Single-request tests with franz-go are in kafkacompat, next to the handlers.
 package kafka
 
 import (
@@ -23,16 +23,16 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// patience ends what hangs. Nothing else waits for so long; a busy machine is slow.
+// hangTimeout ends a hanging test. It is generous because a loaded machine is slow.
 const patience = 5 * time.Minute
 
-// openForGroups opens a broker whose groups rebalance and expire in moments.
+// openForGroups opens a broker with fast rebalances and expirations.
 func openForGroups(t *testing.T) *embedded.Broker {
 	t.Helper()
 	return embedded.Open(t, broker.Options{Groups: group.Options{InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond}})
 }
 
-// franz connects a client of franz-go that ends with the test.
+// franz connects a franz-go client that is closed when the test ends.
 func franz(t *testing.T, n *embedded.Broker, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.Kafka), kgo.MetadataMinAge(50 * time.Millisecond)}, options...)...)
@@ -48,7 +48,7 @@ func create(t *testing.T, n *embedded.Broker, topic string, partitions int32) {
 	}
 }
 
-// coordinates waits until the broker knows its groups, so that it can say of one that there is none.
+// waitForCoordinator waits until the broker has loaded its groups, so that it can report a group as unknown.
 func coordinates(t *testing.T, n *embedded.Broker) {
 	t.Helper()
 	admin := kadm.NewClient(franz(t, n))
@@ -58,7 +58,7 @@ func coordinates(t *testing.T, n *embedded.Broker) {
 	})
 }
 
-// heartbeat says that a RocketMQ consumer takes part in a group. It is a member until the connection is closed.
+// heartbeat registers a RocketMQ consumer in a group. It is a member until the connection is closed.
 func heartbeat(t *testing.T, n *embedded.Broker, id, group string) *client.Client {
 	t.Helper()
 	consumer, err := client.Dial(t.Context(), n.RocketMQ)
@@ -75,7 +75,7 @@ func heartbeat(t *testing.T, n *embedded.Broker, id, group string) *client.Clien
 	return consumer
 }
 
-// consume reads a topic from its start until it has so many values, and returns them in order.
+// consume reads the given number of records from the start of a topic, and returns their values in order.
 func consume(t *testing.T, n *embedded.Broker, topic string, records int) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

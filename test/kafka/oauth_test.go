@@ -28,7 +28,7 @@ func (b bearer) Token() (*sarama.AccessToken, error) {
 	return &sarama.AccessToken{Token: string(b)}, nil
 }
 
-// TestTokensOfOAuth: clients log in by a token that the node's keys fit, and by no other.
+// TestOAuthTokens: clients authenticate only with a token that the node's keys verify.
 func TestTokensOfOAuth(t *testing.T) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	must.OK(t, err)
@@ -44,7 +44,7 @@ func TestTokensOfOAuth(t *testing.T) {
 		return signed + "." + b64(signature)
 	}
 	n := embedded.Open(t, broker.Options{
-		DataDir:   filepath.Join(dir, "data"), // on disk, where the keys are
+		DataDir:   filepath.Join(dir, "data"), // on disk, next to the keys
 		Listeners: []broker.Listener{{Name: "CLIENTS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1"}},
 		Logins:    broker.Logins{Mechanisms: "OAUTHBEARER", Delay: -1, Tokens: broker.Tokens{Keys: "file://" + keys, Audience: "kafka"}},
 	})

@@ -24,7 +24,8 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// A right is a rule that allows something with what belongs to one try: its topic, group or transactional id, which have its name.
+// A permission is an ACL that allows an operation on one test case's topic, group or transactional id, all of which are
+// named after the case.
 type right struct {
 	operation kadm.ACLOperation
 	kind      string // topic, group or id
@@ -32,7 +33,7 @@ type right struct {
 
 func (r right) String() string { return fmt.Sprint(r.operation, " on the ", r.kind) }
 
-// actor is a client with a certificate. Each function returns the first error, which says what the client may not.
+// actor is a client with a certificate. Each method returns the first error, which identifies the denied operation.
 type actor interface {
 	write(ctx context.Context, topic string) error
 	transact(ctx context.Context, topic, id string) error
@@ -42,7 +43,7 @@ type actor interface {
 	ends(ctx context.Context, topic string) error
 }
 
-// actions are what clients do, and all that they need for it.
+// actions are client operations with the permissions that they require.
 var actions = []struct {
 	name string
 	do   func(ctx context.Context, c actor, name string) error
@@ -58,7 +59,8 @@ var actions = []struct {
 	{"ends", func(ctx context.Context, c actor, name string) error { return c.ends(ctx, name) }, []right{{kadm.OpDescribe, "topic"}}},
 }
 
-// TestPermissions: each client does each thing with all that it needs, and is refused when any one right is missing.
+// TestAuthorization: each client can perform each action with all required permissions, and is denied if any one is
+// missing.
 func TestPermissions(t *testing.T) {
 	ca, err := authority.New("shop")
 	must.OK(t, err)
@@ -109,7 +111,7 @@ func TestPermissions(t *testing.T) {
 	}
 }
 
-// give adds a rule for names that begin with the user's.
+// grant adds an ACL for resource names prefixed with the user's name.
 func give(t *testing.T, root *kadm.Client, user string, r right) {
 	t.Helper()
 	rule := kadm.NewACLs().Allow("User:CN=" + user).Operations(r.operation).ResourcePatternType(kadm.ACLPatternPrefixed)
@@ -126,7 +128,7 @@ func give(t *testing.T, root *kadm.Client, user string, r right) {
 	must.OK(t, created[0].Err)
 }
 
-// refusals are the errors of missing permissions, of both clients.
+// authorizationErrors are the authorization errors of both clients.
 var refusals = []error{
 	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
 	sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed, sarama.ErrTransactionalIDAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,

@@ -19,7 +19,7 @@ func saramaConfig() *sarama.Config {
 	cfg := sarama.NewConfig()
 	cfg.Producer.Return.Successes = true
 	cfg.Consumer.Return.Errors = true
-	cfg.Admin.Timeout, cfg.Producer.Timeout = time.Minute, time.Minute // a busy machine is slow
+	cfg.Admin.Timeout, cfg.Producer.Timeout = time.Minute, time.Minute // a loaded machine is slow
 	cfg.Net.ReadTimeout, cfg.Net.WriteTimeout = 2*time.Minute, 2*time.Minute
 	return cfg
 }
@@ -67,7 +67,7 @@ func TestSarama(t *testing.T) {
 	}
 }
 
-// readSarama reads n records of a topic by sarama's partition consumers.
+// readSarama reads n records of a topic with sarama's partition consumers.
 func readSarama(t *testing.T, client sarama.Client, topic string, n int) (got []string) {
 	t.Helper()
 	consumer, err := sarama.NewConsumerFromClient(client)
@@ -132,7 +132,8 @@ func TestSaramaAdmin(t *testing.T) {
 	}
 }
 
-// TestSaramaAlters: sarama's administrator grows a topic, changes its configs and deletes records, in the versions that its oldest and its newest setting choose.
+// TestSaramaAdminAltersTopic: sarama's admin client adds partitions, alters configs and deletes records, from its
+// oldest to its newest version setting.
 func TestSaramaAlters(t *testing.T) {
 	for _, version := range []sarama.KafkaVersion{sarama.V1_1_0_0, sarama.V2_8_0_0, sarama.MaxVersion} {
 		t.Run(version.String(), func(t *testing.T) {
@@ -186,7 +187,7 @@ func TestSaramaAlters(t *testing.T) {
 	}
 }
 
-// TestSaramaLooks: sarama's administrator asks about leaders and replicas.
+// TestSaramaAdminDescribesCluster: sarama's admin client queries leaders and replicas.
 func TestSaramaLooks(t *testing.T) {
 	n := embedded.Open(t, broker.Options{NoTraceTopic: true})
 	cfg := saramaConfig()
@@ -210,7 +211,7 @@ func TestSaramaLooks(t *testing.T) {
 	}
 }
 
-// TestSaramaWithoutPermissions: sarama's administrator asks for permissions, which are not there.
+// TestSaramaWithAuthorizationDisabled: sarama's admin client requests ACLs while authorization is disabled.
 func TestSaramaWithoutPermissions(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	admin, err := sarama.NewClusterAdmin([]string{n.Kafka}, saramaConfig())

@@ -15,14 +15,14 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// TestSaramaOfEveryVersion: sarama sends what its configured version has, and asks nobody (G-4).
+// TestSaramaOfEveryVersion: sarama picks request versions from its configuration, without ApiVersions (G-4).
 func TestSaramaOfEveryVersion(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	minors := map[string]bool{}
 	for _, version := range sarama.SupportedVersions {
 		minor := strings.Join(strings.Split(version.String(), ".")[:2], ".")
 		if !version.IsAtLeast(sarama.V0_11_0_0) || minors[minor] && version != sarama.MaxVersion {
-			continue // TestOldSarama has those before
+			continue // TestOldSarama covers the earlier versions
 		}
 		minors[minor] = true
 		for _, asks := range []bool{true, false} {
@@ -64,8 +64,8 @@ func TestSaramaOfEveryVersion(t *testing.T) {
 	}
 }
 
-// TestOldSarama: sarama as it speaks to old brokers writes, reads what it wrote and what a new client wrote; a new client
-// reads the same.
+// TestOldSarama: sarama configured for old brokers produces, and consumes both its own records and a new client's. A
+// new client reads the same records.
 func TestOldSarama(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	codecs := map[string]sarama.CompressionCodec{
@@ -76,7 +76,7 @@ func TestOldSarama(t *testing.T) {
 	} {
 		for name, codec := range codecs {
 			if codec == sarama.CompressionLZ4 && !version.IsAtLeast(sarama.V0_10_0_0) {
-				continue // sarama refuses it
+				continue // sarama rejects this combination
 			}
 			t.Run(version.String()+" "+name, func(t *testing.T) {
 				cfg := saramaConfig()

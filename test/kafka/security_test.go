@@ -30,7 +30,7 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// TestSaramaByTLS: sarama writes and reads by TLS with a certificate of its own, and is refused without.
+// TestSaramaMutualTLS: sarama produces and consumes over TLS with a client certificate, and is rejected without one.
 func TestSaramaByTLS(t *testing.T) {
 	ca, err := authority.New("shop")
 	must.OK(t, err)
@@ -76,7 +76,8 @@ func TestSaramaByTLS(t *testing.T) {
 	}
 }
 
-// TestLogins: each client logs in by each mechanism as a user of the cluster, and by no other password.
+// TestSASLAuthentication: each client authenticates with each mechanism as a cluster user, and fails with a wrong
+// password.
 func TestLogins(t *testing.T) {
 	const user, password = "alice", "pencil 世界"
 	const mechanisms = "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"
@@ -132,7 +133,7 @@ func TestLogins(t *testing.T) {
 			}
 		})
 	}
-	t.Run("sessions", func(t *testing.T) { // franz-go logs in again by itself, on the connection that it has
+	t.Run("sessions", func(t *testing.T) { // franz-go reauthenticates automatically on its existing connection
 		t.Parallel()
 		var logins renewals
 		c, err := kgo.NewClient(kgo.SeedBrokers(n.Address("SESSIONS")), kgo.WithHooks(&logins), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
@@ -140,7 +141,7 @@ func TestLogins(t *testing.T) {
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
-		for range ticks.Every(ctx, 100*time.Millisecond) { // a client that is too late gets a new connection, and the next session is waited for
+		for range ticks.Every(ctx, 100*time.Millisecond) { // a client that reauthenticates too late gets a new connection; wait for the next session
 			if _, err = c.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest()); err == nil && logins.Load() > 1 {
 				return
 			}
@@ -158,12 +159,12 @@ func TestLogins(t *testing.T) {
 	})
 }
 
-// renewals counts the logins on the newest connection of a client of franz-go.
+// renewals counts the authentications on a franz-go client's newest connection.
 type renewals struct{ atomic.Int32 }
 
 func (r *renewals) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
 	switch kmsg.Key(key) {
-	case kmsg.ApiVersions: // which begins a connection
+	case kmsg.ApiVersions: // the first request of a connection
 		r.Store(0)
 	case kmsg.SASLHandshake:
 		r.Add(1)

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// TestSaramaTransactions commits and aborts with sarama, whose producers keep their epoch (version 1 of transactions), and commits a group's
-// offsets with the records.
+// TestSaramaTransactions commits and aborts with sarama, whose producers keep their epoch (transaction version 1), and
+// commits group offsets with the records.
 func TestSaramaTransactions(t *testing.T) {
 	n := embedded.Open(t, broker.Options{Partitions: 2})
 	cfg := saramaConfig()
