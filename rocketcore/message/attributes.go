@@ -10,37 +10,39 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// Attributes are what RocketMQ knows of a message and Kafka has no place for. The log has them in the same entry as the batch, one set for
-// each record, and Kafka readers never see them.
+// Attributes holds the fields of a RocketMQ message that have no Kafka counterpart. They are stored in the same log
+// entry as the batch, one set per record, and Kafka consumers never see them.
 type Attributes struct {
 	Flag             int32          // the user's flag
-	SysFlag          int32          // MessageSysFlag, without the compression bits: the body is stored plain
-	SentCompression  int32          // the compression bits that the client had set, for the record
+	SysFlag          int32          // MessageSysFlag without the compression bits, since the body is stored uncompressed
+	SentCompression  int32          // the compression bits that the client had set; informational
 	BornTime         int64          // ms
 	BornHost         netip.AddrPort // the producer
-	StoreHost        netip.AddrPort // the node that took the message
+	StoreHost        netip.AddrPort // the node that received the message
 	ReconsumeTimes   int32
-	PreparedPosition Position // of the transactional message that became this one
+	PreparedPosition Position // position of the originating transactional message
 	Form             Form     // how properties became headers
 }
 
-// Form says how a record's headers show as properties. ToRecord sets it.
+// Form selects how a record's headers map to properties. ToRecord sets it.
 type Form uint8
 
 const (
-	// FormKafka: a Kafka client wrote the record, or a RocketMQ client returned one unchanged; names that such a client must
-	// not forge, and what properties can't carry, show under marked names. FromRecord assumes it without attributes.
+	// FormKafka means that a Kafka client wrote the record, or a RocketMQ client returned it unchanged. Names that such
+	// a client must not forge, and headers that properties cannot represent, appear under marked names. FromRecord
+	// assumes this form if there are no attributes.
 	FormKafka Form = iota
-	// FormPlain: a RocketMQ client wrote the message; each property is the header of its name, and KEYS the key.
+	// FormPlain means that a RocketMQ client wrote the message. Each property is the header of the same name, and KEYS
+	// is the key.
 	FormPlain
-	// FormReturned: a RocketMQ client sent on, with properties of its own, what FromRecord once made of a Kafka record; what
-	// was marked is restored, and internal names are the broker's.
+	// FormReturned means that a RocketMQ client resent a converted Kafka record with additional properties. Marked
+	// names are restored, and internal names belong to the broker.
 	FormReturned
 
 	formsKnown
 )
 
-// Attributes finds the record's among those of its batch; nil if it has none.
+// Attributes returns the record's attributes from those of its batch, or nil if it has none.
 func (r *Record) Attributes(batch []Attributes) *Attributes {
 	if int(r.OffsetDelta) < len(batch) {
 		return &batch[r.OffsetDelta]
@@ -48,9 +50,9 @@ func (r *Record) Attributes(batch []Attributes) *Attributes {
 	return nil
 }
 
-// Attributes are written as: version (1 byte), number of records (uvarint), the records, CRC-32C of all that (4 bytes, little
-// endian). A record is a mask of the fields that differ from the record before it (the first: from none), then those
-// fields in the order of the bits.
+// The encoding of attributes is: version (1 byte), number of records (uvarint), the records, and a CRC-32C of the above
+// (4 bytes, little-endian). Each record is a mask of the fields that differ from the previous record (for the first,
+// from the zero value), followed by those fields in bit order.
 const (
 	attributesVersion     = 1
 	attributesCRCBytes    = 4
@@ -70,8 +72,8 @@ const (
 	attributesMaskEnd
 )
 
-// EncodeAttributes writes attributes with a version and a CRC. Messages of one client in one batch differ in little, so each costs a
-// few bytes after the first.
+// EncodeAttributes encodes attributes with a version and a CRC. Messages in one batch differ little, so each one after
+// the first costs only a few bytes.
 func EncodeAttributes(attributes []Attributes) []byte {
 	b := make([]byte, 0, attributesHeaderBytes+48+8*len(attributes)+attributesCRCBytes)
 	b = append(b, attributesVersion)
@@ -137,7 +139,8 @@ func (f *Attributes) appendTo(b []byte, before *Attributes) []byte {
 	return b
 }
 
-// appendHost writes length (0, 4 or 16), address, port. An IPv6 zone is not kept: it means nothing on another machine.
+// appendHost writes the length (0, 4 or 16), address and port. An IPv6 zone is dropped, because it is meaningless on
+// another machine.
 func appendHost(b []byte, h netip.AddrPort) []byte {
 	ip := h.Addr().AsSlice()
 	b = append(b, byte(len(ip)))
@@ -145,18 +148,18 @@ func appendHost(b []byte, h netip.AddrPort) []byte {
 	return binary.BigEndian.AppendUint16(b, h.Port())
 }
 
-// DecodeAttributes reads what EncodeAttributes wrote; anything else is ErrAttributes. It allocates in proportion to the records named, at
-// most MaxOrdinal and at most one for each byte.
+// DecodeAttributes decodes the output of EncodeAttributes, and returns ErrAttributes for any other input. It allocates
+// one element per encoded record: at most MaxOrdinal, and at most one per input byte.
 func DecodeAttributes(b []byte) ([]Attributes, error) { return DecodeAttributesInto([]Attributes{}, b) }
 
-// DecodeAttributesInto is DecodeAttributes into memory that was used before, where that is large enough.
+// DecodeAttributesInto is DecodeAttributes, reusing memory if it is large enough.
 func DecodeAttributesInto(memory []Attributes, b []byte) ([]Attributes, error) {
 	if len(b) < attributesHeaderBytes+attributesCRCBytes {
 		return nil, fmt.Errorf("%w: %d bytes", ErrAttributes, len(b))
 	}
 	body, sum := b[:len(b)-attributesCRCBytes], binary.LittleEndian.Uint32(b[len(b)-attributesCRCBytes:])
 	if crc := crc32c.Sum(body); crc != sum {
-		return nil, fmt.Errorf("%w: CRC is %08x, the bytes have %08x", ErrAttributes, sum, crc)
+		return nil, fmt.Errorf("%w: stored CRC %08x, computed %08x", ErrAttributes, sum, crc)
 	}
 	if body[0] != attributesVersion {
 		return nil, fmt.Errorf("%w: version %d", ErrAttributes, body[0])
@@ -178,7 +181,7 @@ func DecodeAttributesInto(memory []Attributes, b []byte) ([]Attributes, error) {
 	return attributes, nil
 }
 
-// attributesReader reads fields until one does not fit; then it is failed and yields zeros.
+// attributesReader reads fields. After the first error it sets failed and returns zeros.
 type attributesReader struct {
 	rest   []byte
 	failed bool

@@ -60,7 +60,7 @@ func TestAttributesRoundTrip(t *testing.T) {
 	}
 }
 
-// Every flipped bit and every cut is found.
+// Every flipped bit and every truncation is detected.
 func TestAttributesRot(t *testing.T) {
 	whole := EncodeAttributes(sampleAttributes())
 	for n := range whole {

@@ -6,8 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// Layout of record batch v2, big-endian (KIP-98). The CRC covers everything from attributes to the end; base offset and
-// leader epoch lie before it, so that a broker stamps both without touching it.
+// Layout of record batch v2, big-endian (KIP-98). The CRC covers everything from the attributes to the end. The base
+// offset and leader epoch precede it, so a broker can set both without recomputing it.
 const (
 	atBaseOffset      = 0
 	atLength          = 8
@@ -25,7 +25,7 @@ const (
 
 	// BatchHeaderBytes is the size of a batch without its records.
 	BatchHeaderBytes = 61
-	// batchPrefixBytes is what the length field does not count: base offset and the length itself.
+	// batchPrefixBytes is the part that the length field excludes: the base offset and the length itself.
 	batchPrefixBytes = 12
 	// magicV2 is the only format stored.
 	magicV2 = 2
@@ -40,11 +40,11 @@ const (
 	attrKnown         = attrCodec | attrLogAppendTime | attrTransactional | attrControl | attrDeleteHorizon
 )
 
-// Batch is one record batch, format version 2, as it stands in the log and on the wire. The accessors read the header and
-// need a batch that CheckBatch or Build returned; on fewer than BatchHeaderBytes they panic.
+// Batch is one record batch in format version 2, as in the log and on the wire. The accessors read the header and
+// require a batch returned by CheckBatch or Build; they panic on fewer than BatchHeaderBytes.
 type Batch []byte
 
-// BaseOffset is the offset of the first record; producers send 0, the reader stamps the true one.
+// BaseOffset is the offset of the first record. Producers send 0, and the actual offset is set when the batch is read.
 func (b Batch) BaseOffset() Offset { return Offset(binary.BigEndian.Uint64(b[atBaseOffset:])) }
 
 // Length is the length field: bytes after it, 12 less than the whole batch.
@@ -59,7 +59,7 @@ func (b Batch) Magic() int8 { return int8(b[atMagic]) }
 // CRC is the stored CRC-32C.
 func (b Batch) CRC() uint32 { return binary.BigEndian.Uint32(b[atCRC:]) }
 
-// CRCFrom is the first byte that the CRC covers; it goes on to the batch's end.
+// CRCFrom is the first byte that the CRC covers; the range extends to the end of the batch.
 const CRCFrom = atAttributes
 
 // Attributes are the flag bits: codec (0-2), log-append time, transactional, control, delete horizon.
@@ -68,7 +68,7 @@ func (b Batch) Attributes() int16 { return int16(binary.BigEndian.Uint16(b[atAtt
 // Codec is the compression of the records.
 func (b Batch) Codec() Codec { return Codec(b.Attributes() & attrCodec) }
 
-// LastOffsetDelta is the last record's offset less the base offset.
+// LastOffsetDelta is the last record's offset minus the base offset.
 func (b Batch) LastOffsetDelta() int32 { return int32(binary.BigEndian.Uint32(b[atLastOffsetDelta:])) }
 
 // LastOffset is the offset of the last record.
@@ -80,7 +80,8 @@ func (b Batch) Count() int { return int(int32(binary.BigEndian.Uint32(b[atCount:
 // BaseTimestamp is the time to which the records' deltas are added, in ms.
 func (b Batch) BaseTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[atBaseTimestamp:])) }
 
-// MaxTimestamp is the greatest time of a record, in ms, -1 if there is none; with LogAppendTime, the time of all of them.
+// MaxTimestamp is the highest record timestamp in ms, or -1 if there is none. With LogAppendTime, it is the timestamp
+// of all records.
 func (b Batch) MaxTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[atMaxTimestamp:])) }
 
 // ProducerID is the idempotent producer's id, -1 if there is none.
@@ -101,13 +102,13 @@ func (b Batch) LastSequence() int32 {
 	return int32((int64(first) + int64(b.LastOffsetDelta())) & 0x7fffffff)
 }
 
-// IsControl marks transaction markers; consumers skip them.
+// IsControl reports whether the batch is a transaction marker, which consumers skip.
 func (b Batch) IsControl() bool { return b.Attributes()&attrControl != 0 }
 
-// IsTransactional marks batches that belong to a transaction.
+// IsTransactional reports whether the batch belongs to a transaction.
 func (b Batch) IsTransactional() bool { return b.Attributes()&attrTransactional != 0 }
 
-// IsLogAppendTime says that MaxTimestamp, set by the broker, is the time of every record.
+// IsLogAppendTime reports whether MaxTimestamp, set by the broker, is the timestamp of every record.
 func (b Batch) IsLogAppendTime() bool { return b.Attributes()&attrLogAppendTime != 0 }
 
 // SetBaseOffset stamps the offset in place; the CRC does not cover it.
@@ -118,17 +119,16 @@ func (b Batch) SetLeaderEpoch(epoch int32) {
 	binary.BigEndian.PutUint32(b[atLeaderEpoch:], uint32(epoch))
 }
 
-// SetLogAppendTime gives every record the broker's time, in place: flag and max timestamp are set and the CRC is computed
-// anew. The records are not touched.
+// SetLogAppendTime gives every record the broker's time, in place: it sets the flag and the max timestamp, and
+// recomputes the CRC. The records are not modified.
 func (b Batch) SetLogAppendTime(ms int64) {
 	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes()|attrLogAppendTime))
 	binary.BigEndian.PutUint64(b[atMaxTimestamp:], uint64(ms))
 	b.seal()
 }
 
-// SetMaxTimestamp corrects the greatest time of a record, in place, says that the times are the producer's own, and computes the CRC
-// anew: producers may get it wrong
-// (Kafka: LogValidator sets it from the records).
+// SetMaxTimestamp corrects the max timestamp in place, clears the log-append flag, and recomputes the CRC. Producers
+// may send a wrong value (Kafka's LogValidator also sets it from the records).
 func (b Batch) SetMaxTimestamp(ms int64) {
 	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes()&^attrLogAppendTime))
 	binary.BigEndian.PutUint64(b[atMaxTimestamp:], uint64(ms))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// benchRecords are like a user's: a key, a tag, a trace id, and a value that compresses about threefold.
+// benchRecords returns typical records: a key, a tag, a trace ID, and a value that compresses about threefold.
 func benchRecords(count, valueBytes int) []Record {
 	records := make([]Record, count)
 	for i := range records {
@@ -115,7 +115,7 @@ func benchMessage() Message {
 		{"TRACE_ON", "true"}, {"MSG_REGION", "DefaultRegion"}}}
 }
 
-// BenchmarkSendMessage is what one RocketMQ message costs on its way in: record, batch of one, attributes.
+// BenchmarkSendMessage measures the conversion of one sent RocketMQ message to a record, a batch and attributes.
 func BenchmarkSendMessage(b *testing.B) {
 	m := benchMessage()
 	b.ReportAllocs()
@@ -129,7 +129,7 @@ func BenchmarkSendMessage(b *testing.B) {
 	}
 }
 
-// BenchmarkPullMessage is what it costs on its way out.
+// BenchmarkPullMessage measures the conversion back to a message.
 func BenchmarkPullMessage(b *testing.B) {
 	r, f, err := ToRecord(benchMessage())
 	if err != nil {
@@ -150,7 +150,7 @@ func BenchmarkPullMessage(b *testing.B) {
 	}
 }
 
-// BenchmarkPullKafkaRecord is what a Kafka record costs a RocketMQ reader once its batch is decoded.
+// BenchmarkPullKafkaRecord measures the conversion of a decoded Kafka record for a RocketMQ consumer.
 func BenchmarkPullKafkaRecord(b *testing.B) {
 	r := benchRecords(1, 1000)[0]
 	b.ReportAllocs()

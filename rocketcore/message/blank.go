@@ -2,8 +2,8 @@ package message
 
 import "encoding/binary"
 
-// Blank makes a batch of size bytes, at least BatchHeaderBytes, that has a valid header for count records and zeros in
-// their place. With a count of 0 and no further bytes it is Kafka's empty batch, which takes one offset.
+// Blank returns a batch of size bytes, at least BatchHeaderBytes, with a valid header for count records and zeros
+// instead of the records. With a count of 0 and no further bytes it is Kafka's empty batch, which takes one offset.
 func Blank(size, count int, maxTime int64) Batch {
 	b, be := make(Batch, size), binary.BigEndian
 	be.PutUint32(b[atLength:], uint32(size-batchPrefixBytes))

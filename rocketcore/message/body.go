@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Bits of sysFlag that speak of the body (org.apache.rocketmq.common.sysflag.MessageSysFlag).
+// Bits of sysFlag that describe the body (org.apache.rocketmq.common.sysflag.MessageSysFlag).
 const (
 	sysFlagCompressed      = 0x1
 	sysFlagCompressionType = 0x700
@@ -16,9 +16,9 @@ const (
 	bodyZlib = 0x300
 )
 
-// Expand decompresses a body that the client compressed, up to limit bytes, clears the compression bits of SysFlag and
-// keeps them in SentCompression. A Kafka reader needs the plain body, and a RocketMQ client decompresses only what the flag
-// calls compressed, so both read what was sent. Without the bit it does nothing. Errors: ErrBody, ErrBodyTooLarge.
+// Expand decompresses a client-compressed body, up to limit bytes, and moves the compression bits from SysFlag to
+// SentCompression. Kafka consumers need the plain body, and RocketMQ clients decompress only if the flag is set, so
+// both read the original data. It does nothing for an uncompressed body. Errors: ErrBody, ErrBodyTooLarge.
 func (m *Message) Expand(limit int) error {
 	if m.SysFlag&sysFlagCompressed == 0 {
 		return nil
@@ -33,8 +33,8 @@ func (m *Message) Expand(limit int) error {
 	return nil
 }
 
-// DecompressBody expands a body as sysFlag says (bit 0x1 compressed; 0x700: 0 or 3 zlib, 1 lz4 frame, 2 zstd), up to limit
-// bytes, into memory of its own. Without the bit it returns the body itself. Errors: ErrBody, ErrBodyTooLarge.
+// DecompressBody decompresses a body according to sysFlag (bit 0x1: compressed; 0x700: 0 or 3 zlib, 1 lz4 frame, 2
+// zstd) into new memory, up to limit bytes. An uncompressed body is returned as is. Errors: ErrBody, ErrBodyTooLarge.
 func DecompressBody(body []byte, sysFlag int32, limit int) ([]byte, error) {
 	if sysFlag&sysFlagCompressed == 0 {
 		return body, nil

@@ -15,19 +15,19 @@ type Producer struct {
 	Sequence int32 // of the first record
 }
 
-// BuildOptions say how a batch is built; the zero value is a plain one: uncompressed, no producer.
+// BuildOptions configures Build. The zero value gives an uncompressed batch without a producer.
 type BuildOptions struct {
 	Codec         Codec
-	Level         int       // how hard the codec tries, in Kafka's numbers; 0 is its default
+	Level         int       // Kafka's compression level; 0 is the codec's default
 	Producer      *Producer // nil = none
 	Transactional bool
 	Control       bool
-	Memory        *memory.Block // a zero Block, in which the batch is to lie; nil: memory of the garbage collector's
+	Memory        *memory.Block // empty Block to allocate the batch in; nil uses the Go heap
 }
 
-// Build encodes records as one batch with base offset 0 and leader epoch -1. Offset deltas are the records' places in the
-// slice, whatever OffsetDelta says. No records, or more than MaxOrdinal, or an unknown codec is a broken invariant and
-// panics.
+// Build encodes records as one batch with base offset 0 and leader epoch -1. Offset deltas are the records' indexes in
+// the slice, regardless of OffsetDelta. It panics if there are no records or more than MaxOrdinal, or if the codec is
+// unknown.
 func Build(records []Record, o BuildOptions) Batch {
 	if len(records) == 0 || len(records) > MaxOrdinal || !o.Codec.Known() {
 		panic(fmt.Sprintf("build a batch of %d records with %v", len(records), o.Codec))
@@ -55,7 +55,7 @@ func Build(records []Record, o BuildOptions) Batch {
 	return b
 }
 
-// room is memory for a batch that begins behind its header.
+// allocate returns a buffer for a batch, with the length of its header.
 func (o *BuildOptions) room(size int) Batch {
 	if o.Memory == nil {
 		return make(Batch, BatchHeaderBytes, size)

@@ -11,9 +11,9 @@ import (
 // minRecordBytes is the shortest record: seven fields of one byte each.
 const minRecordBytes = 7
 
-// CheckBatch checks that b is one whole record batch that may stand in the log: length, magic, size limit, CRC-32C, codec,
-// and a count that is positive and fits both the last offset delta and the bytes. It does not look into the records. The
-// order of the checks is Kafka's (ProduceRequest, then UnifiedLog.analyzeAndValidateRecords). The returned Batch is b.
+// CheckBatch checks that b is one complete record batch that may be stored: length, magic, size limit, CRC-32C, codec,
+// and a positive count that matches both the last offset delta and the size. It does not decode the records. The checks
+// are in Kafka's order (ProduceRequest, then UnifiedLog.analyzeAndValidateRecords). The returned Batch is b.
 //
 // Errors: ErrCorrupt, ErrTooLarge, ErrMagic, ErrCodec, ErrInvalidRecord, ErrExpansion.
 func CheckBatch(b []byte, l Limits) (Batch, error) {
@@ -25,17 +25,17 @@ func CheckBatch(b []byte, l Limits) (Batch, error) {
 		return nil, fmt.Errorf("%w: magic %d", ErrMagic, magic)
 	}
 	if len(b) < BatchHeaderBytes {
-		return nil, fmt.Errorf("%w: %d bytes, a header has %d", ErrCorrupt, len(b), BatchHeaderBytes)
+		return nil, fmt.Errorf("%w: %d bytes, less than the header's %d", ErrCorrupt, len(b), BatchHeaderBytes)
 	}
 	batch := Batch(b)
 	if n := int64(batch.Length()) + batchPrefixBytes; n != int64(len(b)) {
-		return nil, fmt.Errorf("%w: its length field says %d bytes, there are %d", ErrCorrupt, n, len(b))
+		return nil, fmt.Errorf("%w: length field gives %d bytes, actual size is %d", ErrCorrupt, n, len(b))
 	}
 	if len(b) > l.MaxBatchBytes {
 		return nil, fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(b), l.MaxBatchBytes)
 	}
 	if crc := crc32c.Sum(b[atAttributes:]); crc != batch.CRC() {
-		return nil, fmt.Errorf("%w: CRC is %08x, the bytes have %08x", ErrCorrupt, batch.CRC(), crc)
+		return nil, fmt.Errorf("%w: stored CRC %08x, computed %08x", ErrCorrupt, batch.CRC(), crc)
 	}
 	if !batch.Codec().Known() {
 		return nil, fmt.Errorf("%w: %d", ErrCodec, batch.Codec())
@@ -60,16 +60,16 @@ func (b Batch) checkCount(l Limits) error {
 	return nil
 }
 
-// CheckProduced refuses what only a broker may write: a control batch, a base offset other than 0; and what means nothing: a
-// producer without epoch and sequence, a transaction without producer, unused bits (Kafka: LogValidator.validateBatch). A batch
-// without producer may carry any epoch and sequence: sarama sends sequence 0. The log-append flag may be set and means nothing
-// either; SetMaxTimestamp clears it. The batch must have passed CheckBatch.
+// CheckProduced rejects batches that only a broker may write (a control batch, a nonzero base offset) and inconsistent
+// ones (a producer without epoch and sequence, a transaction without a producer, unused bits), like Kafka's
+// LogValidator.validateBatch. A batch without a producer may have any epoch and sequence: sarama sends sequence 0. The
+// log-append flag is ignored; SetMaxTimestamp clears it. The batch must have passed CheckBatch.
 //
 // Errors: ErrInvalidRecord.
 func (b Batch) CheckProduced() error {
 	switch {
 	case b.BaseOffset() != 0:
-		return fmt.Errorf("%w: base offset %d, a producer sends 0", ErrInvalidRecord, b.BaseOffset())
+		return fmt.Errorf("%w: base offset is %d, must be 0", ErrInvalidRecord, b.BaseOffset())
 	case b.IsControl():
 		return fmt.Errorf("%w: producers may not write control batches", ErrInvalidRecord)
 	case b.Attributes()&(attrDeleteHorizon|^attrKnown) != 0:
@@ -85,9 +85,9 @@ func (b Batch) CheckProduced() error {
 	return nil
 }
 
-// Split cuts a records field, as Produce requests and Fetch answers carry it, into its batches, by their length fields
-// alone; each still needs CheckBatch. Bytes left over that are no whole batch are ErrCorrupt, beside the whole ones. The
-// batches share the field's memory.
+// Split splits the records field of a Produce request or Fetch response into batches, using only their length fields;
+// each still needs CheckBatch. If the trailing bytes are not a complete batch, it returns the complete batches and
+// ErrCorrupt. The batches share the field's memory.
 func Split(records []byte) ([]Batch, error) {
 	var batches []Batch
 	for at := 0; at < len(records); {
@@ -96,13 +96,13 @@ func Split(records []byte) ([]Batch, error) {
 			return batches, fmt.Errorf("%w: %d bytes are left after %d batches", ErrCorrupt, len(rest), len(batches))
 		}
 		length := int32(binary.BigEndian.Uint32(rest[atLength:]))
-		// An old message set is shorter than a batch header; CheckBatch names it, so it may be that short here.
+		// An old message set can be shorter than a batch header. Accept it here, so that CheckBatch reports ErrMagic.
 		if length <= atMagic-batchPrefixBytes || length > math.MaxInt32-batchPrefixBytes {
 			return batches, fmt.Errorf("%w: length field %d", ErrCorrupt, length)
 		}
 		n := int(length) + batchPrefixBytes
 		if n > len(rest) {
-			return batches, fmt.Errorf("%w: a batch of %d bytes, %d are left", ErrCorrupt, n, len(rest))
+			return batches, fmt.Errorf("%w: batch of %d bytes, but only %d remain", ErrCorrupt, n, len(rest))
 		}
 		batches = append(batches, Batch(rest[:n:n]))
 		at += n

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// edited is a valid batch after a change; resealed if the change should come through intact.
+// edited returns a valid batch after a change. If sealed is set, its CRC is recomputed.
 func edited(sealed bool, change func(b Batch)) Batch {
 	b := Build(goldenRecords()[:3], BuildOptions{})
 	change(b)

@@ -26,7 +26,7 @@ const (
 	CodecZstd
 )
 
-// Known says whether the codec exists.
+// Known reports whether the codec exists.
 func (c Codec) Known() bool { return c <= CodecZstd }
 
 // String is the name that Kafka's compression.type uses.
@@ -46,13 +46,13 @@ func (c Codec) String() string {
 	return "codec " + strconv.Itoa(int(c))
 }
 
-// writers keep the compressors of one codec, by the level at which they work.
+// writers pools the compressors of one codec, by level.
 type writers[T any] struct {
 	make  func(level int) (T, error)
 	pools sync.Map // of *sync.Pool, by level; the levels are few
 }
 
-// take gives a compressor, and what to call when it has done its work.
+// take returns a compressor and the function that returns it to the pool.
 func (w *writers[T]) take(level int) (T, func()) {
 	pool, ok := w.pools.Load(level)
 	if !ok {
@@ -84,7 +84,8 @@ var (
 	}}
 )
 
-// Levels are Kafka's numbers for each codec (KIP-390); 0 is a codec's default. These are what the compressors call them.
+// gzipLevel, lz4Level and zstdLevel convert Kafka's compression levels (KIP-390) to those of the libraries. 0 is a
+// codec's default.
 
 func gzipLevel(kafka int) int {
 	if kafka < gzip.BestSpeed || kafka > gzip.BestCompression {
@@ -93,7 +94,7 @@ func gzipLevel(kafka int) int {
 	return kafka
 }
 
-// lz4Level: 9, Kafka's default, is the fast way of old, and any other number asks for more than that.
+// lz4Level maps 9, Kafka's default, to the fast mode, and any other level to a high-compression mode.
 func lz4Level(kafka int) int {
 	if kafka <= 0 || kafka == 9 {
 		return int(lz4.Fast)
@@ -108,7 +109,7 @@ func zstdLevel(kafka int) int {
 	return int(zstd.EncoderLevelFromZstd(kafka))
 }
 
-// compress appends the compressed form of src to dst. Writing to memory can't fail, so an error is a broken invariant.
+// compress appends the compressed form of src to dst. Writing to memory cannot fail, so an error causes a panic.
 func compress(dst, src []byte, codec Codec, level int) []byte {
 	switch codec {
 	case CodecNone:
@@ -131,7 +132,7 @@ func compress(dst, src []byte, codec Codec, level int) []byte {
 	panic(fmt.Sprintf("compress with %v", codec))
 }
 
-// resettable is what the gzip and lz4 writers share.
+// resettable is the common interface of the gzip and lz4 writers.
 type resettable interface {
 	io.WriteCloser
 	Reset(io.Writer)
@@ -162,7 +163,7 @@ func isXerial(b []byte) bool {
 	return len(b) >= xerialHeaderBytes && bytes.Equal(b[:8], xerialHeader[:8])
 }
 
-// compressXerial writes what the Java client writes: raw blocks of 32 KiB, each behind its length.
+// compressXerial writes the Java client's framing: raw blocks of 32 KiB, each preceded by its length.
 func compressXerial(dst, src []byte) []byte {
 	dst = append(dst, xerialHeader[:]...)
 	block := make([]byte, snappy.MaxEncodedLen(min(len(src), xerialBlockBytes)))

@@ -2,18 +2,19 @@ package message
 
 import "encoding/binary"
 
-// Keyed is what compaction asks of a record.
+// Keyed holds the fields of a record that compaction needs.
 type Keyed struct {
 	OffsetDelta int32
-	// Key is the record's key, which may be empty, or the KEYS of a RocketMQ message, all of them as one string. Nil: it has none. So
-	// records of either protocol with the same key are versions of the same thing.
+	// Key is the record's key, which may be empty, or the whole KEYS string of a RocketMQ message. It is nil if there
+	// is no key. Records of both protocols with the same key therefore supersede each other.
 	Key []byte
-	// Tombstone says that the record deletes its key: its value is null, or, of a RocketMQ message, its body empty.
+	// Tombstone indicates that the record deletes its key: its value is null or, for a RocketMQ message, its body is
+	// empty.
 	Tombstone bool
 }
 
-// EachKeyed shows the records of a batch as compaction sees them; attributes are what stands beside them. A key is valid within do alone. After
-// an error, what was shown doesn't count: nobody will ever see a record of a batch that is broken anywhere.
+// EachKeyed calls do for each record of a batch with the given attributes. A key is valid only during do. After an
+// error, the caller must discard the records seen so far, because no record of a malformed batch is ever served.
 //
 // Errors: ErrCorrupt, ErrExpansion, ErrInvalidRecord.
 func (b Batch) EachKeyed(l Limits, attributes []Attributes, do func(Keyed)) error {
@@ -37,7 +38,7 @@ func (b Batch) EachKeyed(l Limits, attributes []Attributes, do func(Keyed)) erro
 	})
 }
 
-// withWalk lets do walk through the records, which are valid until it returns.
+// withWalk calls do with a walk over the records, which are valid until do returns.
 func (b Batch) withWalk(l Limits, do func(*walk) error) error {
 	if err := b.needHeader(); err != nil {
 		return err
@@ -67,7 +68,7 @@ func (r *rawRecord) keyed(attributes []Attributes) Keyed {
 	return k
 }
 
-// lastKeys is the KEYS property of a message that has several: the last one, as in RocketMQ's table. Nil: it has none.
+// lastKeys returns the KEYS property of a message with several keys, or nil. As in RocketMQ, the last occurrence wins.
 func (r *rawRecord) lastKeys() (keys []byte) {
 	h := r.headerWalk()
 	for h.next() {
@@ -80,10 +81,11 @@ func (r *rawRecord) lastKeys() (keys []byte) {
 	return keys
 }
 
-// Keep returns the batch with those of its records alone that keep wants, in the same codec. They stay as they are, and so does all that
-// the header says of the batch, but for the number of records and the greatest of their times. The batch itself is returned if all
-// stay, nil if none does. Keep is asked about the records that pick names by their places in the batch; the others go, and cost next to nothing.
-// The batch must have passed EachKeyed, or come from Keep; attributes are what stands beside it, for KeepAttributes to do the same.
+// Keep returns the batch with only the records that keep accepts, in the same codec. The records and the header are
+// unchanged, except for the record count and the max timestamp. It returns the batch itself if all records are kept,
+// and nil if none is. keep is called only for records whose index pick accepts; the others are dropped cheaply. The
+// batch must have passed EachKeyed or come from Keep. attributes are the batch's attributes; filter them with
+// KeepAttributes.
 //
 // Errors: ErrCorrupt, ErrExpansion, ErrInvalidRecord.
 func (b Batch) Keep(l Limits, attributes []Attributes, pick func(i int) bool, keep func(Keyed) bool) (Batch, error) {
@@ -128,7 +130,8 @@ func (b Batch) Keep(l Limits, attributes []Attributes, pick func(i int) bool, ke
 	return out, nil
 }
 
-// WithoutRecords returns a batch that has the offsets of this one and no records, as compaction of Kafka leaves them. Consumers go on behind it.
+// WithoutRecords returns an empty batch with the same offsets, like those that Kafka's compaction leaves. Consumers
+// advance past it.
 func (b Batch) WithoutRecords() Batch {
 	out := append(make(Batch, 0, BatchHeaderBytes), b[:BatchHeaderBytes]...)
 	binary.BigEndian.PutUint32(out[atLength:], uint32(len(out)-batchPrefixBytes))
@@ -138,8 +141,8 @@ func (b Batch) WithoutRecords() Batch {
 	return out
 }
 
-// KeepAttributes encodes what stands beside the records that keep names. Each keeps its place, since a record finds its attributes by its offset
-// delta. What stood beside the others is forgotten; it leaves a byte for each that lies before a record that stays.
+// KeepAttributes encodes the attributes of the records that keep accepts. Each keeps its index, because attributes are
+// looked up by offset delta. A dropped record that precedes a kept one leaves a one-byte placeholder.
 func KeepAttributes(attributes []Attributes, keep func(offsetDelta int32) bool) []byte {
 	kept, before := make([]Attributes, 0, len(attributes)), Attributes{}
 	end := 0

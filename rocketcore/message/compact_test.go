@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// keepOf wants the records with these offset deltas.
+// keepOf returns a filter for the records with these offset deltas.
 func keepOf(deltas ...int32) func(Keyed) bool {
 	return func(k Keyed) bool { return slices.Contains(deltas, k.OffsetDelta) }
 }
@@ -72,14 +72,14 @@ func TestKeep(t *testing.T) {
 	}
 }
 
-// sealed is the CRC that a batch ought to have.
+// sealed returns the correct CRC of a batch.
 func sealed(b Batch) uint32 {
 	b = bytes.Clone(b)
 	b.seal()
 	return b.CRC()
 }
 
-// With log append time, all records have the batch's time, whichever of them stay.
+// With log append time, the batch's timestamp does not depend on which records are kept.
 func TestKeepLogAppendTime(t *testing.T) {
 	b := Build(goldenRecords(), BuildOptions{}).WithLogAppendTime(goldenTime + 99)
 	got, err := b.Keep(Limits{}, nil, each, keepOf(0))
@@ -193,7 +193,7 @@ func TestKeepAttributes(t *testing.T) {
 	}
 }
 
-// What Keep makes of any batch has the records that were wanted, and nothing else.
+// For any batch, the result of Keep has exactly the wanted records.
 func TestKeepRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 7))
@@ -205,7 +205,7 @@ func TestKeepRandom(t *testing.T) {
 	}
 }
 
-// checkKeep keeps the records whose bits are set, 64 of them over and over.
+// checkKeep keeps the records whose bits are set, repeating the 64-bit pattern.
 func checkKeep(t *testing.T, b Batch, records []Record, bits uint64) {
 	wants := func(delta int32) bool { return bits>>(delta%64)&1 != 0 }
 	var want []Record
@@ -214,7 +214,7 @@ func checkKeep(t *testing.T, b Batch, records []Record, bits uint64) {
 			want = append(want, r)
 		}
 	}
-	place := -1 // in the batch
+	place := -1 // index in the batch
 	got, err := b.Keep(fuzzLimits, nil, func(i int) bool {
 		if place++; i != place {
 			t.Errorf("record %d is picked in place of %d", i, place)

@@ -12,7 +12,7 @@ import (
 // DelayLevels are the delays of RocketMQ's delay levels 1, 2, … (messageDelayLevel).
 type DelayLevels []time.Duration
 
-// DefaultDelayLevels are upstream's.
+// DefaultDelayLevels returns Apache RocketMQ's default levels.
 func DefaultDelayLevels() DelayLevels {
 	const m, h = time.Minute, time.Hour
 	return DelayLevels{
@@ -21,7 +21,8 @@ func DefaultDelayLevels() DelayLevels {
 	}
 }
 
-// ParseDelayLevels reads delays as messageDelayLevel has them: numbers with the units s, m, h and d, separated by spaces.
+// ParseDelayLevels parses delays in the format of messageDelayLevel: space-separated numbers with the units s, m, h and
+// d.
 func ParseDelayLevels(text string) (DelayLevels, error) {
 	units := map[byte]time.Duration{'s': time.Second, 'm': time.Minute, 'h': time.Hour, 'd': 24 * time.Hour}
 	var levels DelayLevels
@@ -34,25 +35,25 @@ func ParseDelayLevels(text string) (DelayLevels, error) {
 		levels = append(levels, time.Duration(n)*unit)
 	}
 	if len(levels) == 0 {
-		return nil, errors.New("there is no delay level")
+		return nil, errors.New("at least one delay level is required")
 	}
 	return levels, nil
 }
 
-// Delay is the delay of a level from 1 on; one that is too high counts as the highest.
+// Delay returns the delay of a level, starting at 1. A level that is too high counts as the highest.
 func (l DelayLevels) Delay(level int) time.Duration { return l[min(max(level, 1), len(l))-1] }
 
-// DelayValueError says that a property that delays a message is no number.
+// DelayValueError means that a delay property is not a number.
 type DelayValueError struct{ Name, Value string }
 
 func (e *DelayValueError) Error() string {
 	return fmt.Sprintf("%s is %.100q, not a number", e.Name, e.Value)
 }
 
-// Due works out when a message is to be delivered, in ms, from its properties or headers (classes HookUtils and
-// MessageConst); 0 if at once. A delay level above 0 comes before the timer properties, and level is then set; of those,
-// TIMER_DELAY_SEC comes before TIMER_DELAY_MS and that before TIMER_DELIVER_MS. Relative delays count from now. A time that is
-// too far away for an int64 is the last one there is.
+// Due computes a message's delivery time in ms from its properties or headers (classes HookUtils and MessageConst), or
+// 0 for immediate delivery. A delay level above 0 takes precedence and sets level. Otherwise the precedence is
+// TIMER_DELAY_SEC, TIMER_DELAY_MS, TIMER_DELIVER_MS. Relative delays count from now. A time that overflows an int64 is
+// clamped.
 func (l DelayLevels) Due(property func(name string) (string, bool), now int64) (due int64, level int, err error) {
 	if v, ok := property(PropertyDelay); ok {
 		if level, err = strconv.Atoi(v); err != nil {
@@ -85,7 +86,7 @@ func (l DelayLevels) Due(property func(name string) (string, bool), now int64) (
 	return 0, 0, nil
 }
 
-// Delays says whether a property, or a header, of this name may delay a message.
+// Delays reports whether a property or header with this name can delay a message.
 func Delays(name string) bool {
 	switch name {
 	case PropertyDelay, PropertyTimerDelaySec, PropertyTimerDelayMs, PropertyTimerDeliverMs:

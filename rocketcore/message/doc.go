@@ -1,18 +1,18 @@
-// Package message owns the nouns of the engine and the bytes of what it stores: topics and queues, offsets and positions,
-// the record batch, the records in it, and the attributes that RocketMQ's messages have besides.
+// Package message defines the engine's basic types and storage formats: topics and queues, offsets and positions,
+// record batches and their records, and the additional attributes of RocketMQ messages.
 //
-// One stored form serves both protocols: the public Kafka record batch, version 2. A Kafka batch is kept as it came; a
-// RocketMQ message becomes a batch of one record (ToRecord, Build), and what has no Kafka counterpart travels beside the
-// batch as Attributes. FromRecord shows any record as a RocketMQ message. Both directions lose nothing; the rules stand in
-// docs/format/batch.md.
+// Both protocols share one storage format: the Kafka record batch, version 2. A Kafka batch is stored unchanged. A
+// RocketMQ message becomes a batch of one record (ToRecord, Build), and its fields without a Kafka counterpart are
+// stored next to the batch as Attributes. FromRecord converts any record to a RocketMQ message. Both conversions are
+// lossless; docs/format/batch.md has the rules.
 //
-// A batch from a socket is checked before anything else looks at it:
+// A batch from a client is validated before any other use:
 //
 //	b, err := message.CheckBatch(raw, message.Limits{})   // length, magic, CRC, counts
-//	err = b.CheckProduced()                               // what only a broker may write
-//	_, err = b.CheckRecords(message.RecordRules{Now: now}) // expands and looks at each record
+//	err = b.CheckProduced()                               // fields that only a broker may set
+//	_, err = b.CheckRecords(message.RecordRules{Now: now}) // decompresses and checks each record
 //
-// and read back, by a reader that needs records rather than bytes:
+// A reader that needs records rather than bytes iterates over the batch:
 //
 //	it, err := b.Iterate(message.Limits{})
 //	defer it.Close()
@@ -21,7 +21,7 @@
 //	}
 //	err = it.Err()
 //
-// Nothing here panics on bytes, and nothing allocates beyond its Limits. The package keeps no state but pools of
-// decompressors, knows no topic configuration, and does no input or output: names such as %RETRY% belong to the RocketMQ
-// front, error codes to the fronts, index and log to the engine.
+// Malformed input never causes a panic or an allocation beyond the Limits. The package has no state except pools of
+// decompressors, no topic configuration, and no I/O. Names such as %RETRY% belong to the RocketMQ front, error codes to
+// the fronts, and the index and log to the engine.
 package message

@@ -11,21 +11,22 @@ import (
 	"unicode/utf8"
 )
 
-// Marked names carry what properties can't say, or must not say under the plain name. They are stored data's view, so they
-// never change: docs/format/batch.md has the grammar.
+// Marked property names carry data that properties cannot represent, or must not expose under the plain name. Clients
+// see stored data through them, so they must never change; docs/format/batch.md has the grammar.
 const (
 	markPrefix = "__kafka."
-	// keyMark holds the record's key when KEYS can't: keyNull, or keyBytes and base64.
+	// keyMark holds the record's key when KEYS cannot: keyNull, or keyBytes followed by base64.
 	keyMark  = markPrefix + "key"
 	keyNull  = "-"
 	keyBytes = ":"
-	// nullMark says that the empty body is a null value.
+	// nullMark indicates that the empty body is a null value.
 	nullMark  = markPrefix + "null"
 	nullValue = "1"
-	// headerMark opens "__kafka.h.<occurrence>.<value form>[x].<name>"; x = the name is base64.
+	// headerMark is the prefix of "__kafka.h.<occurrence>.<value form>[x].<name>", where x means that the name is
+	// base64.
 	headerMark = markPrefix + "h."
 
-	formText   = 't' // the value as it is
+	formText   = 't' // the value unchanged
 	formBytes  = 'b' // base64
 	formNull   = 'n' // a null value; the property holds noValue
 	formEmpty  = 'e' // an empty value; the property holds noValue
@@ -38,7 +39,7 @@ const separators = "\x01\x02"
 
 func hasSeparator[T string | []byte](s T) bool {
 	const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
-	for ; len(s) >= 8; s = s[8:] { // passes over eight bytes at a time while none is as low as a separator
+	for ; len(s) >= 8; s = s[8:] { // skip eight bytes at a time while none is as low as a separator
 		w := uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 | uint64(s[4])<<32 | uint64(s[5])<<40 | uint64(s[6])<<48 | uint64(s[7])<<56
 		if (w-3*lowBits)&^w&highBits != 0 {
 			break
@@ -52,11 +53,11 @@ func hasSeparator[T string | []byte](s T) bool {
 	return false
 }
 
-// base64Mark is what marked names and values use: no padding, no character that any tool would have to quote.
+// base64Mark is the encoding of marked names and values: no padding, and no characters that need quoting.
 var base64Mark = base64.RawURLEncoding
 
-// isCleanValue says that a header value can be a property: it is not null, not empty (Java's parser drops such), UTF-8, and
-// free of separators.
+// isCleanValue reports whether a header value can be a property: not null, not empty (Java's parser drops empty
+// values), valid UTF-8, and free of separators.
 func isCleanValue(b []byte) bool {
 	return len(b) > 0 && utf8.Valid(b) && !hasSeparator(b)
 }
@@ -65,15 +66,15 @@ func isCleanName(s string) bool {
 	return s != "" && utf8.ValidString(s) && !hasSeparator(s)
 }
 
-// escape makes the property table of a record: key and tombstone first, then the headers in their order. Names in the table
-// are unique unless the form is FormPlain.
+// escape builds the properties of a record: key and tombstone first, then the headers in order. Property names are
+// unique unless the form is FormPlain.
 func escape(r *Record, form Form) []Property {
 	table := make([]Property, 0, len(r.Headers)+2)
 	eachProperty(r, form, func(name string, value []byte) { table = append(table, Property{name, string(value)}) })
 	return table
 }
 
-// AppendProperties appends the properties that FromRecord would show, as they travel: name, \x01, value, \x02.
+// AppendProperties appends the properties that FromRecord would return, in wire format: name, \x01, value, \x02.
 func AppendProperties(dst []byte, r *Record, form Form) []byte {
 	eachProperty(r, form, func(name string, value []byte) {
 		dst = append(append(dst, name...), separators[0])
@@ -82,7 +83,7 @@ func AppendProperties(dst []byte, r *Record, form Form) []byte {
 	return dst
 }
 
-// eachProperty calls do with what escape puts into the table, in its order. A value is valid within do alone.
+// eachProperty calls do for each property that escape would return, in order. A value is valid only during do.
 func eachProperty(r *Record, form Form, do func(name string, value []byte)) {
 	var places []place
 	placeAt := func(i int) place {
@@ -104,7 +105,7 @@ func eachProperty(r *Record, form Form, do func(name string, value []byte)) {
 	if name, value, ok := escapeKey(r.Key, keysTaken, form); ok {
 		do(name, value)
 	}
-	if r.Value == nil && form != FormPlain { // a message's empty body deletes its key, and is told as it came
+	if r.Value == nil && form != FormPlain { // a RocketMQ message's empty body is a tombstone and is returned unchanged
 		do(nullMark, []byte(nullValue))
 	}
 	for i := range r.Headers {
@@ -118,7 +119,8 @@ func eachProperty(r *Record, form Form, do func(name string, value []byte)) {
 	}
 }
 
-// escapeKey says which property carries the key. taken = a header is shown as KEYS, so even a null key must be told.
+// escapeKey returns the property that carries the key. taken means that a header appears as KEYS, so even a null key
+// must be marked.
 func escapeKey(key []byte, taken bool, form Form) (name string, value []byte, ok bool) {
 	switch {
 	case key == nil && (!taken || form == FormPlain):
@@ -134,13 +136,13 @@ func escapeKey(key []byte, taken bool, form Form) (name string, value []byte, ok
 
 func markKey(key []byte) []byte { return base64Mark.AppendEncode([]byte(keyBytes), key) }
 
-// isPlainProperty says whether a header is the property of its own name in FormPlain.
+// isPlainProperty reports whether a header maps to the property of the same name in FormPlain.
 func isPlainProperty(h *Header) bool {
 	return h.Value != nil && !hasSeparator(h.Key) && !hasSeparator(h.Value)
 }
 
-// showsPlain says the same in the other forms. Of several headers of one name it is the last, as both Kafka's
-// Headers.lastHeader and a property table have it.
+// showsPlain is isPlainProperty for the other forms. Among headers of the same name only the last one qualifies, as
+// with Kafka's Headers.lastHeader and a property map.
 func showsPlain(h *Header, p place, form Form) bool {
 	return p.last && isCleanName(h.Key) && isCleanValue(h.Value) && !strings.HasPrefix(h.Key, markPrefix) &&
 		(form != FormKafka || !IsInternalName(h.Key))
@@ -167,13 +169,13 @@ func markHeader(h *Header, occurrence int) Property {
 	return Property{string(mark), value}
 }
 
-// place is where a header stands among those of its name.
+// headerRank is the position of a header among the headers of the same name.
 type place struct {
 	occurrence int // from 0
 	last       bool
 }
 
-// placesOf finds the place of each header: by comparing few, by a map for many.
+// ranksOf returns the rank of each header, by pairwise comparison for few headers and with a map for many.
 func placesOf(headers []Header) []place {
 	if len(headers) == 0 {
 		return nil
@@ -203,8 +205,8 @@ func placesOf(headers []Header) []place {
 	return places
 }
 
-// restore makes the record whose table, in the returned form, is the message's; false if there is none, because the marked
-// properties are not what escape would write.
+// restore reconstructs the record whose properties, in the returned form, are those of the message. It returns false if
+// there is none, because the marked properties differ from any output of escape.
 func restore(m Message) (Record, Form, bool) {
 	r := Record{Timestamp: m.BornTime, Value: notNil(m.Body)}
 	found := make([]foundHeader, 0, len(m.Properties))
@@ -238,7 +240,7 @@ func restore(m Message) (Record, Form, bool) {
 	for _, form := range []Form{FormKafka, FormReturned} {
 		want := escape(&r, form)
 		if keyMarked && bytes.IndexByte(r.Key, keySeparator) >= 0 && want[0].Name == PropertyKeys {
-			want[0] = Property{keyMark, string(markKey(r.Key))} // so the first release shows it, and clients may hold it still
+			want[0] = Property{keyMark, string(markKey(r.Key))} // the earliest pre-release build marked such keys, and clients may still hold them
 		}
 		if sameTable(want, m.Properties) {
 			return r, form, true
@@ -247,7 +249,7 @@ func restore(m Message) (Record, Form, bool) {
 	return Record{}, 0, false
 }
 
-// foundHeader is a header and its number among those of its name; a plain one comes last.
+// foundHeader is a header and its number among the headers of the same name. An unmarked one comes last.
 type foundHeader struct {
 	Header
 	occurrence int
@@ -262,7 +264,7 @@ func restoreKey(value string, ok bool) ([]byte, bool) {
 	return notNil(key), ok && isBytes && err == nil
 }
 
-// restoreHeader undoes markHeader. What it lets pass although markHeader would write it differently, sameTable catches.
+// restoreHeader is the inverse of markHeader. It accepts non-canonical marks, which sameTable rejects later.
 func restoreHeader(p *Property) (foundHeader, bool) {
 	rest, ok := strings.CutPrefix(p.Name, headerMark)
 	number, rest, ok1 := strings.Cut(rest, ".")
@@ -297,7 +299,7 @@ func restoreHeader(p *Property) (foundHeader, bool) {
 	return h, true
 }
 
-// takeKey takes the plain KEYS property out of the headers: without a mark, it is the key.
+// takeKey removes the unmarked KEYS property from the headers and returns it as the key.
 func takeKey(found []foundHeader) ([]byte, []foundHeader) {
 	i := slices.IndexFunc(found, func(h foundHeader) bool {
 		return h.Key == PropertyKeys && h.occurrence == math.MaxInt
@@ -309,8 +311,8 @@ func takeKey(found []foundHeader) ([]byte, []foundHeader) {
 	return key, slices.Delete(found, i, i+1)
 }
 
-// inOrder puts the headers of each name into the order of their numbers, each on one of the places that the name has in the
-// table: a client that keeps properties in a hash map mixes them up.
+// inOrder sorts the headers of each name by occurrence, within the positions that the name has in the properties. A
+// client that keeps properties in a hash map reorders them.
 func inOrder(found []foundHeader) []Header {
 	if len(found) == 0 {
 		return nil
@@ -330,7 +332,7 @@ func inOrder(found []foundHeader) []Header {
 	return headers
 }
 
-// sameTable compares as tables, that is without order; the names of want are unique.
+// sameTable compares properties regardless of order. The names in want are unique.
 func sameTable(want, got []Property) bool {
 	if len(want) != len(got) {
 		return false

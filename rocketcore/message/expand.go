@@ -16,26 +16,26 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// errExpandsTooFar and errBroken are what decompression ends with; callers put their own sentinel in their place.
+// errExpandsTooFar and errBroken are the errors of decompression. Callers replace them with their own sentinels.
 var (
 	errExpandsTooFar = errors.New("expands beyond the limit")
-	errBroken        = errors.New("can't be decompressed")
+	errBroken        = errors.New("cannot be decompressed")
 )
 
 const (
-	// keptBufferBytes bounds the buffers that stay in the pool.
+	// keptBufferBytes is the maximum size of a pooled buffer.
 	keptBufferBytes = 8 << 20
 	// smallestZstdWindow is a window that every zstd decoder should accept (RFC 8878, 3.1.1.1.2), however small the limit.
 	smallestZstdWindow = 8 << 20
-	// snappyRatio bounds what snappy can expand: three bytes say "copy 64".
+	// snappyRatio is snappy's maximum expansion ratio: three bytes can copy 64.
 	snappyRatio = 22
 )
 
 var (
 	buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-	// expanding admits as many decompressions at a time as there are processors to run them, so that hostile batches on a
-	// thousand connections cost memory for a few.
+	// expanding is a semaphore that allows one decompression per processor, so that malicious batches on a thousand
+	// connections use memory for only a few.
 	expanding = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
@@ -56,8 +56,8 @@ func giveBuffer(b *[]byte) {
 	}
 }
 
-// expand decompresses the records of a batch into dst's memory, which it grows as it must, to limit bytes and hardly more.
-// The caller holds a place in expanding. Errors wrap errExpandsTooFar or errBroken.
+// expand decompresses the records of a batch into dst, growing it to at most slightly more than limit bytes. The caller
+// holds a slot in expanding. Errors wrap errExpandsTooFar or errBroken.
 func expand(dst, src []byte, codec Codec, limit int) ([]byte, error) {
 	switch codec {
 	case CodecGzip:
@@ -104,7 +104,7 @@ const (
 	lz4IndependentBlocks = 0x20
 )
 
-// checkLZ4 wants a frame as Kafka's Java reader does, which knows independent blocks only.
+// checkLZ4 requires a frame with independent blocks, as Kafka's Java reader does.
 func checkLZ4(src []byte) error {
 	if len(src) < 5 || binary.LittleEndian.Uint32(src) != lz4FrameMagic {
 		return fmt.Errorf("%w: not an lz4 frame", errBroken)
@@ -128,7 +128,7 @@ func expandLZ4(dst, src []byte, limit int) ([]byte, error) {
 	return readBounded(r, dst, limit)
 }
 
-// readBounded reads all of r into dst's memory; it never asks for more than limit+1 bytes.
+// readBounded reads all of r into dst. It never reads more than limit+1 bytes.
 func readBounded(r io.Reader, dst []byte, limit int) ([]byte, error) {
 	dst = dst[:0]
 	for {
@@ -136,7 +136,7 @@ func readBounded(r io.Reader, dst []byte, limit int) ([]byte, error) {
 			return nil, errExpandsTooFar
 		}
 		if len(dst) == cap(dst) {
-			// Fourfold steps: a bomb at the limit has cost a third more than the limit.
+			// Grow fourfold, so that a decompression bomb allocates only a third more than the limit.
 			dst = append(make([]byte, 0, min(max(4*cap(dst), 4<<10), limit+1)), dst...)
 		}
 		n, err := r.Read(dst[len(dst):min(cap(dst), limit+1)])
@@ -150,7 +150,7 @@ func readBounded(r io.Reader, dst []byte, limit int) ([]byte, error) {
 	}
 }
 
-// zstdReader remembers the limit that it was made for; changing it costs allocations.
+// zstdReader is a decoder with its configured limit, because changing the limit allocates.
 type zstdReader struct {
 	*zstd.Decoder
 	maxBytes int
@@ -158,7 +158,7 @@ type zstdReader struct {
 
 func expandZstd(dst, src []byte, limit int) ([]byte, error) {
 	if len(src) == 0 {
-		return nil, fmt.Errorf("%w: zstd: nothing", errBroken)
+		return nil, fmt.Errorf("%w: zstd: empty input", errBroken)
 	}
 	bound, err := zstdBound(src, limit)
 	if err != nil {
@@ -167,7 +167,7 @@ func expandZstd(dst, src []byte, limit int) ([]byte, error) {
 	if room := min(bound, limit+zstdBlockBytes) + zstdSlackBytes; cap(dst) < room {
 		dst = make([]byte, 0, room)
 	}
-	// The decoder takes its memory limit for a limit of the window too, and small bodies may come with big windows.
+	// The decoder's memory limit also limits the window, and small bodies may have large windows.
 	r, err := takeZstdReader(max(limit, smallestZstdWindow))
 	if err != nil {
 		return nil, fmt.Errorf("%w: zstd: %v", errBroken, err)
@@ -184,14 +184,14 @@ func expandZstd(dst, src []byte, limit int) ([]byte, error) {
 }
 
 const (
-	// zstdBlockBytes is the most that one block holds (RFC 8878, 3.1.1.2.4).
+	// zstdBlockBytes is the maximum content of one block (RFC 8878, 3.1.1.2.4).
 	zstdBlockBytes = 128 << 10
-	// zstdSlackBytes behind the output let the decoder copy in wide steps.
+	// zstdSlackBytes of spare capacity after the output let the decoder use wide copies.
 	zstdSlackBytes = 32
 )
 
-// zstdBound walks the block headers and adds up the most that the blocks can hold, which for all but the last of a frame is
-// what they do hold; so the output is allocated once. What it does not understand the decoder refuses.
+// zstdBound sums the maximum content of the blocks from their headers, so that the output is allocated once. The bound
+// is exact for all but the last block of a frame. The decoder rejects any malformed input that passes here.
 func zstdBound(src []byte, limit int) (int, error) {
 	bound := 0
 	for len(src) > 0 && bound <= limit {
@@ -220,7 +220,7 @@ func zstdBound(src []byte, limit int) (int, error) {
 	return bound, nil
 }
 
-// zstdBlocks walks the blocks of one frame: the most that they hold, and the bytes that they are.
+// zstdBlocks returns the maximum content of the blocks of one frame, and their compressed size.
 func zstdBlocks(src []byte) (bound, used int) {
 	const rawBlock, rleBlock = 0, 1
 	for last := false; !last && len(src)-used >= 3; {
@@ -259,8 +259,9 @@ func takeZstdReader(maxBytes int) (*zstdReader, error) {
 	return &zstdReader{d, maxBytes}, err
 }
 
-// expandSnappy takes both framings that producers use: one raw block (librdkafka, sarama), or the stream of xerial's Java
-// library, which the Java client writes: an eight-byte magic, two version numbers, then blocks behind their lengths.
+// expandSnappy accepts both framings that producers use: one raw block (librdkafka, sarama), or the stream of the
+// xerial Java library, which the Java client writes: an eight-byte magic, two version numbers, then length-prefixed
+// blocks.
 func expandSnappy(dst, src []byte, limit int) ([]byte, error) {
 	dst = dst[:0]
 	if !isXerial(src) {
@@ -287,8 +288,8 @@ func expandSnappy(dst, src []byte, limit int) ([]byte, error) {
 	return dst, nil
 }
 
-// xerialLength walks the stream's blocks and adds up what they say they hold, so that the output is allocated once. Java's
-// reader accepts a new header between blocks, and so do we.
+// xerialLength sums the declared sizes of the stream's blocks, so that the output is allocated once. Like Java's
+// reader, it accepts a new header between blocks.
 func xerialLength(src []byte, limit int) (int, error) {
 	total := 0
 	for rest := src; len(rest) > 0; {
@@ -313,7 +314,8 @@ func xerialLength(src []byte, limit int) (int, error) {
 	return total, nil
 }
 
-// snappyLength reads the length that a block says it has, and refuses one that so few bytes can't hold: the caller allocates it.
+// snappyLength returns a block's declared length. It rejects a length that the block is too small to produce, because
+// the caller allocates that much.
 func snappyLength(block []byte, limit int) (int, error) {
 	n, err := snappy.DecodedLen(block)
 	if err != nil {
@@ -328,7 +330,7 @@ func snappyLength(block []byte, limit int) (int, error) {
 	return n, nil
 }
 
-// expandSnappyBlock appends what a raw block holds to dst.
+// expandSnappyBlock decompresses a raw block and appends the result to dst.
 func expandSnappyBlock(dst, block []byte, limit int) ([]byte, error) {
 	at := len(dst)
 	n, err := snappyLength(block, limit-at)

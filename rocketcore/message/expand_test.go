@@ -46,7 +46,7 @@ func gzipBomb(w io.Writer) (io.WriteCloser, error) { return gzip.NewWriterLevel(
 func zlibBomb(w io.Writer) (io.WriteCloser, error) { return zlib.NewWriterLevel(w, zlib.BestSpeed) }
 func lz4Bomb(w io.Writer) (io.WriteCloser, error)  { return lz4.NewWriter(w), nil }
 
-// A streaming zstd writer leaves the content's size out of the frame's header, so that only decoding shows it.
+// A streaming zstd writer omits the content size from the frame header, so only decoding reveals it.
 func zstdBomb(w io.Writer) (io.WriteCloser, error) {
 	return zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
 }
@@ -66,7 +66,7 @@ func bombs(t *testing.T) map[string]struct {
 		xerial = binary.BigEndian.AppendUint32(xerial, uint32(len(block)))
 		xerial = append(xerial, block...)
 	}
-	// A zstd frame of one byte whose header claims as many as it likes.
+	// A zstd frame of one byte whose header claims an arbitrary size.
 	liar := func(claim uint32) []byte {
 		frame := binary.LittleEndian.AppendUint32([]byte{0x28, 0xb5, 0x2f, 0xfd, 0xa0}, claim)
 		return append(frame, 9, 0, 0, 'x')
@@ -134,7 +134,7 @@ func TestBodyBombs(t *testing.T) {
 	}
 }
 
-// allocated is how many bytes f allocated, those already freed included.
+// allocated returns the bytes that f allocated, including those already freed.
 func allocated(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.GC()
@@ -145,7 +145,7 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// Cut or flipped anywhere, a compressed batch gives an error or other records, and no panic.
+// A compressed batch that is truncated or has a flipped bit yields an error or different records, never a panic.
 func TestDamagedCompression(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	for _, codec := range codecs[1:] {
@@ -168,7 +168,8 @@ func TestDamagedCompression(t *testing.T) {
 	}
 }
 
-// Java's Kafka reader knows no lz4 frames of dependent blocks, so no producer sends them; other lz4 magic is refused too.
+// Kafka's Java reader does not support lz4 frames with dependent blocks, so no producer sends them. Other lz4 magic
+// numbers are rejected too.
 func TestLZ4Framing(t *testing.T) {
 	b := Build(goldenRecords(), BuildOptions{Codec: CodecLZ4})
 	flag := b[BatchHeaderBytes+4]

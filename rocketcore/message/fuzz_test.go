@@ -32,7 +32,7 @@ func goldenBatches(f *testing.F) [][]byte {
 	return batches
 }
 
-// FuzzBatch takes bytes as a whole batch, as they are and with a length and a CRC that fit.
+// FuzzBatch uses the input as a whole batch, unchanged and with a corrected length and CRC.
 func FuzzBatch(f *testing.F) {
 	for _, b := range goldenBatches(f) {
 		f.Add(b)
@@ -59,7 +59,7 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzRecords takes bytes as what follows a header: the records, plain or compressed.
+// FuzzRecords uses the input as the records after a header, plain or compressed.
 func FuzzRecords(f *testing.F) {
 	for _, b := range goldenBatches(f) {
 		b := Batch(b)
@@ -72,7 +72,7 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// readAll checks that all ways to read a batch agree, and that what they read can be built again.
+// readAll checks that all ways to read a batch agree, and that the records can be built into a batch again.
 func readAll(t *testing.T, raw []byte) {
 	b, err := CheckBatch(raw, fuzzLimits)
 	if err != nil {
@@ -118,7 +118,7 @@ func readAll(t *testing.T, raw []byte) {
 	checkKeep(t, b, records, 0x9e3779b97f4a7c15)
 }
 
-// FuzzAttributes takes bytes as attributes, as they are and with a CRC that fits.
+// FuzzAttributes uses the input as attributes, unchanged and with a corrected CRC.
 func FuzzAttributes(f *testing.F) {
 	whole := EncodeAttributes(sampleAttributes())
 	f.Add(whole)
@@ -139,7 +139,7 @@ func FuzzAttributes(f *testing.F) {
 	})
 }
 
-// FuzzBody takes bytes as a compressed body.
+// FuzzBody uses the input as a compressed body.
 func FuzzBody(f *testing.F) {
 	f.Add(int32(0x1), []byte("x\x9c\xcbH\xcd\xc9\xc9\x07\x00\x06,\x02\x15")) // zlib "hello"
 	f.Add(int32(0x101), compress(nil, []byte("hello hello hello hello"), CodecLZ4, 0))
@@ -155,7 +155,7 @@ func FuzzBody(f *testing.F) {
 	})
 }
 
-// FuzzMapping cuts bytes into a record and into a message and maps both there and back.
+// FuzzMapping builds a record and a message from the input and round-trips both.
 func FuzzMapping(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte("\x02k\x03v\x05TAGS\x02t\x00\x05KEYS\x04a b\x02a\x00\x02a\x01\x02a\x02\xff"))
@@ -179,7 +179,7 @@ func FuzzMapping(f *testing.F) {
 			t.Fatal(err)
 		}
 		back := FromRecord(got, &attributes)
-		if bytes.IndexByte(got.Key, ' ') >= 0 { // its mark may be one of the first release: TestMarkedKeyWithBlanks
+		if bytes.IndexByte(got.Key, ' ') >= 0 { // it may have a legacy mark; see TestMarkedKeyWithBlanks
 			if i := slices.Index(back.Properties, Property{PropertyKeys, string(got.Key)}); i >= 0 && !slices.Contains(m.Properties, back.Properties[i]) {
 				back.Properties[i] = Property{keyMark, string(markKey(got.Key))}
 			}
@@ -192,7 +192,7 @@ func FuzzMapping(f *testing.F) {
 
 func appendField(b []byte, s string) []byte { return append(append(b, byte(len(s)+1)), s...) }
 
-// recordOf reads key, value, and headers, each a length byte, 0 = null, and one less bytes.
+// recordOf parses a key, a value and headers. Each field is a length byte n (0 for null) followed by n-1 bytes.
 func recordOf(b []byte) Record {
 	field := func() []byte {
 		if len(b) == 0 || b[0] == 0 {
@@ -211,7 +211,7 @@ func recordOf(b []byte) Record {
 	return r
 }
 
-// messageOf makes a message of the same parts, as far as RocketMQ's wire allows them.
+// messageOf builds a message from the same fields, as far as RocketMQ's wire format allows.
 func messageOf(r Record) Message {
 	clean := strings.NewReplacer("\x01", "", "\x02", "")
 	m := Message{Attributes: sampleAttributes()[0], Body: notNil(r.Value)}

@@ -19,7 +19,7 @@ var codecs = []Codec{CodecNone, CodecGzip, CodecSnappy, CodecLZ4, CodecZstd}
 
 const goldenTime = 1700000000000
 
-// goldenRecords are what the producers of testdata/golden were given, one millisecond apart.
+// goldenRecords returns the records, one millisecond apart, from which the batches in testdata/golden were produced.
 func goldenRecords() []Record {
 	return []Record{
 		{Timestamp: goldenTime, Key: []byte("order-42"), Value: []byte("hello"), Headers: []Header{
@@ -69,7 +69,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// Our encoder writes what clients write: the same bytes where no compressor has a say.
+// Without compression, Build writes the same bytes as the clients.
 func TestBuildMatchesClients(t *testing.T) {
 	for file, producer := range map[string]*Producer{"franz-go-none": {ID: 4711, Epoch: 3}, "sarama-none": {ID: -1, Epoch: -1}} {
 		want, err := os.ReadFile("testdata/golden/" + file + ".batch")
@@ -84,7 +84,7 @@ func TestBuildMatchesClients(t *testing.T) {
 	}
 }
 
-// franz-go's consumer is the judge of what Build writes.
+// franz-go's consumer must be able to read the output of Build.
 func TestBuildReadByFranz(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for _, codec := range codecs {
@@ -136,7 +136,7 @@ func TestRawSnappy(t *testing.T) {
 	}
 }
 
-// Java's reader accepts streams set end to end.
+// Java's reader accepts concatenated streams.
 func TestXerialConcatenated(t *testing.T) {
 	plain := Build(goldenRecords(), BuildOptions{})
 	b := append(Batch(nil), plain[:BatchHeaderBytes]...)
@@ -180,7 +180,7 @@ func sameRecords(t testing.TB, b Batch, want []Record) {
 	}
 }
 
-// reseal makes length, codec and CRC fit bytes that a test has put together.
+// reseal corrects the length, codec and CRC of a batch that a test has assembled.
 func reseal(b Batch, codec Codec) {
 	b.putHeader(b.Count(), b.BaseTimestamp(), b.MaxTimestamp(), BuildOptions{Codec: codec})
 }

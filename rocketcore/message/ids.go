@@ -8,16 +8,16 @@ import (
 	"strconv"
 )
 
-// TopicID names one life of a topic: a topic that is deleted and created again has another one (KIP-516).
+// TopicID identifies one incarnation of a topic: a topic that is deleted and recreated gets a new ID (KIP-516).
 type TopicID [16]byte
 
 // String gives the form that Kafka's tools print: 22 characters of URL-safe base64 without padding.
 func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// IsZero says that no topic is meant; Kafka reserves the zero id for that.
+// IsZero reports whether the ID is zero, which Kafka reserves for "no topic".
 func (id TopicID) IsZero() bool { return id == TopicID{} }
 
-// ParseTopicID reads what String wrote.
+// ParseTopicID parses the output of String.
 func ParseTopicID(s string) (TopicID, error) {
 	var id TopicID
 	raw, err := base64.RawURLEncoding.DecodeString(s)

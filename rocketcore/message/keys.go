@@ -2,15 +2,16 @@ package message
 
 import "bytes"
 
-// MaxKeys bounds the keys by which one record can be found, beside its unique id; further ones are stored and shown, but not
-// found. It is more than RocketMQ's properties have room for: 32,767 bytes, of which a key takes two with the blank behind it.
-// A trace message has hundreds, since clients send what they know of many messages in one, under the ids and keys of all.
+// MaxKeys is the maximum number of indexed keys per record, in addition to its unique ID. Further keys are stored and
+// returned, but not indexed. It exceeds the capacity of RocketMQ's properties: 32,767 bytes, of which a key and its
+// separator take at least two. A trace message has hundreds of keys, because clients report many messages in one, under
+// all their IDs and keys.
 const MaxKeys = 1 << 14
 
-// EachKey calls do with every key by which a record of the batch can be found: the record's key, its parts between blanks,
-// the parts of its KEYS headers, and its UNIQ_KEY header. So a record is found by the same key whichever protocol wrote it.
-// nth counts the keys of one record from 0. Keys may repeat; each is valid within do alone. Errors: ErrExpansion,
-// ErrInvalidRecord, after what could be read.
+// EachKey calls do with every indexable key of the batch's records: the record key, its space-separated parts, the
+// parts of its KEYS headers, and its UNIQ_KEY header. A record is therefore found by the same key regardless of the
+// protocol that wrote it. nth numbers the keys of one record from 0. Keys may repeat; each is valid only during do.
+// Errors: ErrExpansion and ErrInvalidRecord, after the keys that could be read.
 func (b Batch) EachKey(l Limits, do func(key []byte, nth int)) error {
 	if err := b.needHeader(); err != nil {
 		return err
@@ -58,7 +59,8 @@ func (r *rawRecord) eachKey(do func(key []byte, nth int)) error {
 	return h.err
 }
 
-// HasKey says whether the record is found by a key; unique: whether that is the id that its RocketMQ client gave it.
+// HasKey reports whether the record has an indexable key. If unique is set, only the RocketMQ client's message ID
+// matches.
 func (r *Record) HasKey(key string, unique bool) bool {
 	found := false
 	k := keyWalk{do: func(one []byte, _ int, isUnique bool) {
@@ -76,7 +78,7 @@ func (r *Record) HasKey(key string, unique bool) bool {
 	return found
 }
 
-// keyWalk shows the keys of one record: the first MaxKeys, and unique ids wherever they stand.
+// keyWalk visits the keys of one record: the first MaxKeys, and all unique IDs.
 type keyWalk struct {
 	seen int
 	do   func(key []byte, nth int, unique bool)
@@ -89,7 +91,7 @@ func (k *keyWalk) one(key []byte, unique bool) {
 	}
 }
 
-// ofRecord shows a record's key, whole since a Kafka client means all of it, and in parts since it may be a KEYS property.
+// ofRecord visits a record's key both whole, as a Kafka client intends, and in parts, since it may be a KEYS property.
 func (k *keyWalk) ofRecord(key []byte) {
 	k.one(key, false)
 	if bytes.IndexByte(key, keySeparator) >= 0 {

@@ -2,9 +2,9 @@ package message
 
 import "fmt"
 
-// Limits bound what one batch may cost. A zero field means its default.
+// Limits bounds the resources that one batch may use. A zero field selects the default.
 type Limits struct {
-	// MaxBatchBytes bounds the batch as it came, compressed as it came. Default 1,048,588: Kafka's max.message.bytes.
+	// MaxBatchBytes limits the batch as sent, before decompression. Default 1,048,588, Kafka's max.message.bytes.
 	MaxBatchBytes int
 	// MaxExpandedBytes bounds the records of a batch after decompression. Default 64 MiB.
 	MaxExpandedBytes int
@@ -14,16 +14,16 @@ type Limits struct {
 	MaxHeaders int
 }
 
-// DefaultLimits returns the defaults spelled out.
+// DefaultLimits returns the default limits.
 func DefaultLimits() Limits {
 	return Limits{MaxBatchBytes: 1048588, MaxExpandedBytes: 64 << 20, MaxRecords: MaxOrdinal, MaxHeaders: 1 << 20}
 }
 
-// Validate refuses negative limits and more records than an entry can hold.
+// Validate rejects negative limits and more records than an entry can hold.
 func (l Limits) Validate() error {
 	for _, n := range []int{l.MaxBatchBytes, l.MaxExpandedBytes, l.MaxRecords, l.MaxHeaders} {
 		if n < 0 {
-			return fmt.Errorf("a limit of a batch is negative: %+v", l)
+			return fmt.Errorf("batch limits must not be negative: %+v", l)
 		}
 	}
 	if l.MaxRecords > MaxOrdinal {

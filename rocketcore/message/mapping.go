@@ -6,27 +6,27 @@ import (
 	"strings"
 )
 
-// ToRecord shows a RocketMQ message as a record and its attributes. The record's timestamp is the born time. The body
-// becomes the value and is not copied.
+// ToRecord converts a RocketMQ message to a record and its attributes. The record's timestamp is the born time. The
+// body becomes the value and is not copied.
 //
-// A message that FromRecord made of a Kafka record, and that a RocketMQ client sent on, becomes that record again, with the
-// properties that were added as further headers. Any other message keeps every property as the header of its name, except
-// that a lone KEYS is the key. FromRecord with the returned attributes gives the same properties, as a table, for any message but one
-// that has a key with blanks as the first release marked it.
+// A message that FromRecord created from a Kafka record, and that a RocketMQ client resent, becomes that record again,
+// with any added properties as further headers. Any other message keeps each property as the header of the same name,
+// except that a single KEYS becomes the key. FromRecord with the returned attributes yields the same set of properties,
+// except for a key with spaces that the earliest pre-release build marked.
 //
 // Errors: ErrProperty, ErrBodyCompressed.
 func ToRecord(m Message) (Record, Attributes, error) { return new(Arena).ToRecord(m) }
 
-// Arena is memory for what ToRecord makes, for those who need records for a moment and then make others.
+// Arena is reusable memory for ToRecord, for callers that need the records only briefly.
 type Arena struct {
 	values  []byte
 	headers []Header
 }
 
-// keptValues bounds what an arena keeps of its memory, with keptHeaders.
+// keptValues and keptHeaders limit the memory that an arena keeps for reuse.
 const keptValues = 64 << 10
 
-// Reset ends the use of all records that were made here.
+// Reset invalidates all records created from the arena.
 func (a *Arena) Reset() {
 	if cap(a.values) > keptValues || cap(a.headers) > keptHeaders {
 		*a = Arena{}
@@ -35,7 +35,7 @@ func (a *Arena) Reset() {
 	a.values, a.headers = a.values[:0], a.headers[:0]
 }
 
-// ToRecord is the function of that name. The record is valid until Reset.
+// ToRecord is like the function ToRecord. The record is valid until Reset.
 func (a *Arena) ToRecord(m Message) (Record, Attributes, error) {
 	if m.SysFlag&sysFlagCompressed != 0 {
 		return Record{}, Attributes{}, ErrBodyCompressed
@@ -59,7 +59,7 @@ func (a *Arena) ToRecord(m Message) (Record, Attributes, error) {
 	return a.plainRecord(m), f, nil
 }
 
-// plainRecord keeps each property as a header, but for a lone KEYS with a value, which is the key.
+// plainRecord converts each property to a header, except that a single non-empty KEYS becomes the key.
 func (a *Arena) plainRecord(m Message) Record {
 	r := Record{Timestamp: m.BornTime, Value: notNil(m.Body)}
 	keyAt, size := -1, 0
@@ -69,12 +69,12 @@ func (a *Arena) plainRecord(m Message) Record {
 			continue
 		}
 		if keyAt >= 0 || m.Properties[i].Value == "" {
-			keyAt = len(m.Properties) // not alone: all of them stay headers
+			keyAt = len(m.Properties) // repeated or empty: all stay headers
 			continue
 		}
 		keyAt = i
 	}
-	a.values = slices.Grow(a.values, size+1) // never nil, which an empty value must not be
+	a.values = slices.Grow(a.values, size+1) // non-nil, so that an empty value is not null
 	a.headers = slices.Grow(a.headers, len(m.Properties))
 	first := len(a.headers)
 	for i := range m.Properties {
@@ -93,15 +93,15 @@ func (a *Arena) plainRecord(m Message) Record {
 	return r
 }
 
-// FromRecord shows a record as a RocketMQ message; f are its attributes, nil if a Kafka client wrote it. It always
-// succeeds, and the body is not copied. The body of a null value is empty.
+// FromRecord converts a record to a RocketMQ message. f holds its attributes, or is nil for a Kafka record. It never
+// fails and does not copy the body. A null value becomes an empty body.
 func FromRecord(r Record, f *Attributes) Message {
 	m := Bare(&r, f)
 	m.Properties = escape(&r, m.Form)
 	return m
 }
 
-// Bare is FromRecord without the properties, for those who write them by AppendProperties.
+// Bare is FromRecord without the properties, for callers that use AppendProperties.
 func Bare(r *Record, f *Attributes) Message {
 	m := Message{Body: notNil(r.Value)}
 	if f != nil {

@@ -12,7 +12,7 @@ import (
 
 type properties = []Property
 
-// What a Kafka record looks like to a RocketMQ client, and that it comes back as it was.
+// A Kafka record converts to the expected RocketMQ message, and back unchanged.
 func TestKafkaRecordAsMessage(t *testing.T) {
 	text := func(name, value string) Header { return Header{name, []byte(value)} }
 	value := []byte("v")
@@ -68,7 +68,7 @@ func TestKafkaRecordAsMessage(t *testing.T) {
 	}
 }
 
-// backAgain sends m as a RocketMQ client would and expects record, whose attributes must show m again.
+// backAgain sends m as a RocketMQ client would and expects record, which must convert back to m.
 func backAgain(t *testing.T, record Record, m Message) {
 	t.Helper()
 	encoded := ""
@@ -95,7 +95,7 @@ func sameMultiset(a, b properties) bool {
 	return slices.Equal(slices.SortedFunc(slices.Values(a), compare), slices.SortedFunc(slices.Values(b), compare))
 }
 
-// What a RocketMQ message looks like to a Kafka client, and that it comes back as it was.
+// A RocketMQ message converts to the expected Kafka record, and back unchanged.
 func TestMessageAsKafkaRecord(t *testing.T) {
 	text := func(name, value string) Header { return Header{name, []byte(value)} }
 	for name, c := range map[string]struct {
@@ -147,7 +147,7 @@ func TestMessageAsKafkaRecord(t *testing.T) {
 	}
 }
 
-// Nodes of the first release mark a key with a blank. Clients that got such a message send it on as it was.
+// The earliest pre-release build marks a key that contains a space. Clients may resend such a message unchanged.
 func TestMarkedKeyWithBlanks(t *testing.T) {
 	for name, c := range map[string]struct {
 		sent, shown properties
@@ -197,7 +197,7 @@ func TestRecordMessageRecord(t *testing.T) {
 	}
 }
 
-// cleanTable checks what every reader of a Kafka record's properties relies on.
+// cleanTable checks the invariants of a Kafka record's properties that all readers rely on.
 func cleanTable(t *testing.T, table properties) {
 	t.Helper()
 	seen := map[string]bool{}
@@ -209,7 +209,7 @@ func cleanTable(t *testing.T, table properties) {
 	}
 }
 
-// sameButOrder compares records whose headers of different names may have changed places.
+// sameButOrder compares records, ignoring the order of headers with different names.
 func sameButOrder(a, b Record) bool {
 	byName := func(headers []Header) map[string][]Header {
 		m := map[string][]Header{}
@@ -260,7 +260,7 @@ func TestMessageRecordMessage(t *testing.T) {
 	}
 }
 
-// Whatever attributes a record has, its message has a table that the wire can carry.
+// In every form, a record's properties can be encoded in the wire format.
 func TestAnyFormIsSafe(t *testing.T) {
 	rng := rand.New(rand.NewPCG(8, 8))
 	for _, r := range randomRecords(rng, 2000) {
@@ -274,8 +274,8 @@ func TestAnyFormIsSafe(t *testing.T) {
 	}
 }
 
-// A client that consumes a Kafka record and sends it on with properties of its own: the Kafka reader behind it sees the
-// original key and headers.
+// A RocketMQ client consumes a Kafka record and resends it with additional properties. A Kafka consumer of the copy
+// sees the original key and headers.
 func TestForwardedRecord(t *testing.T) {
 	r := Record{Timestamp: goldenTime, Key: []byte{0xff}, Headers: []Header{{"a", nil}, {"a", []byte("2")}, {"b", []byte{0}}}}
 	m := FromRecord(r, nil)

@@ -2,8 +2,8 @@ package message
 
 import "hash/fnv"
 
-// Mark is a number that a message with this unique id is found by while it waits to be delivered. It stands in logs, so it never
-// changes; different ids may share one.
+// IDHash hashes a message's unique ID, for finding the message while it is delayed. The hash is stored in logs, so it
+// must never change. Different IDs may collide.
 func Mark(uniqKey string) uint32 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(uniqKey)) // never fails

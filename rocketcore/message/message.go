@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// Message is a record as RocketMQ sees it: a body, properties, and attributes. It knows neither topic nor queue
-// nor offset: whoever read it does.
+// Message is a record in RocketMQ's model: a body, properties, and attributes. It has no topic, queue or offset; the
+// reader tracks those.
 type Message struct {
 	Attributes
 	Body       []byte
@@ -28,7 +28,7 @@ func (m *Message) Property(name string) (string, bool) {
 	return "", false
 }
 
-// Tag is the TAGS property, "" if there is none or if it is not UTF-8, which no subscription could name.
+// Tag returns the TAGS property, or "" if it is missing or is not UTF-8, which no subscription could match.
 func (m *Message) Tag() string {
 	tag, _ := m.Property(PropertyTags)
 	if !utf8.ValidString(tag) {
@@ -37,19 +37,19 @@ func (m *Message) Tag() string {
 	return tag
 }
 
-// Keys are the parts of the KEYS property between spaces, which are what RocketMQ indexes.
+// Keys returns the space-separated parts of the KEYS property, which RocketMQ indexes.
 func (m *Message) Keys() []string {
 	keys, _ := m.Property(PropertyKeys)
 	return strings.FieldsFunc(keys, func(r rune) bool { return r == keySeparator })
 }
 
-// UniqKey is the client's own id of the message, "" if it made none.
+// UniqKey returns the message ID assigned by the client, or "".
 func (m *Message) UniqKey() string {
 	id, _ := m.Property(PropertyUniqKey)
 	return id
 }
 
-// Tag is the tag that FromRecord would show, without making the message.
+// Tag returns the tag that FromRecord would produce, without building the message.
 func (r *Record) Tag() string {
 	for i := len(r.Headers) - 1; i >= 0; i-- {
 		if h := &r.Headers[i]; h.Key == PropertyTags {
@@ -62,7 +62,8 @@ func (r *Record) Tag() string {
 	return ""
 }
 
-// MessageGroup is what the records have in common that are consumed in order with this one; empty if it has none.
+// MessageGroup returns the record's message group, within which records are consumed in order. It is empty if there is
+// none.
 func (r *Record) MessageGroup() []byte {
 	for i := len(r.Headers) - 1; i >= 0; i-- {
 		if h := &r.Headers[i]; h.Key == PropertyShardingKey {
@@ -87,12 +88,12 @@ func TagHash(tag string) int64 {
 	return int64(h)
 }
 
-// propertyBytes is what a property takes on the wire: name, \x01, value, \x02.
+// propertyBytes returns a property's size on the wire: name, \x01, value, \x02.
 func (p *Property) propertyBytes() int { return len(p.Name) + len(p.Value) + 2 }
 
-// FitProperties drops properties until the table fits into maxBytes on the wire (RocketMQ's bound is 32,767; a Kafka
-// record's headers know none), and says how many it dropped. It takes from the end, and names that mean something to
-// RocketMQ only when nothing else is left.
+// FitProperties drops properties until they fit into maxBytes on the wire, and returns the number dropped. RocketMQ's
+// limit is 32,767 bytes, while Kafka headers have none. It drops from the end, and drops RocketMQ's own properties
+// last.
 func (m *Message) FitProperties(maxBytes int) int {
 	total := 0
 	for i := range m.Properties {

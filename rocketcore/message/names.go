@@ -2,7 +2,7 @@ package message
 
 import "strings"
 
-// Property names that code here and in the RocketMQ front refers to (org.apache.rocketmq.common.message.MessageConst).
+// Property names used here and in the RocketMQ front (org.apache.rocketmq.common.message.MessageConst).
 const (
 	PropertyKeys           = "KEYS"
 	PropertyTags           = "TAGS"
@@ -29,9 +29,9 @@ var userNames = set(
 	"__LITE_TOPIC",       // since 5.5
 )
 
-// internalNames are the names in MessageConst that only brokers, proxies, or a client's inner workings set.
+// internalNames are the names in MessageConst that only brokers, proxies or client internals set.
 var internalNames = set(
-	// Where a scheduled message belongs, and what it has been through.
+	// Target and history of a scheduled or retried message.
 	"REAL_TOPIC", "REAL_QID", "RETRY_TOPIC", "ORIGIN_MESSAGE_ID", "RECONSUME_TIME", "MAX_RECONSUME_TIMES",
 	"DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID",
 	// Transactions.
@@ -42,27 +42,27 @@ var internalNames = set(
 	"TIMER_OUT_MS", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES", "TIMER_DELAY_LEVEL", "TIMER_DEL_UNIQKEY",
 	// Inner batches and dispatch to many queues.
 	"INNER_NUM", "INNER_BASE", "INNER_MULTI_DISPATCH", "INNER_MULTI_QUEUE_OFFSET",
-	// Set by the broker on the way in, by the proxy, or by the client on the way out.
+	// Set by the broker on send, by the proxy, or by the client on receive.
 	"MSG_REGION", "TRACE_ON", "CLUSTER", "BORN_TIMESTAMP", "__BORNHOST", "MIN_OFFSET", "MAX_OFFSET", "CONSUME_START_TIME",
 	"ARRIVE_TIME", "PUSH_REPLY_TIME", "__CRC32#",
-	// Reserved, without a meaning that is documented.
+	// Reserved, without a documented meaning.
 	"TRANSFER_FLAG", "CORRECTION_FLAG", "MQ2_FLAG", "REDIRECT", "EXTEND_UNIQ_INFO", "DUP_INFO", "PROPERTY_FORWARD_QUEUE_ID",
 )
 
-// transientPrefix opens names that are never stored (MessageConst.PROPERTY_TRANSIENT_PREFIX).
+// transientPrefix is the prefix of properties that are never stored (MessageConst.PROPERTY_TRANSIENT_PREFIX).
 const transientPrefix = "__RMQ.TRANSIENT."
 
-// IsUserName says that a user may set the property, directly or through the client's API, and that it has RocketMQ's meaning
-// in a Kafka header too.
+// IsUserName reports whether a user may set the property, directly or through the client's API. Such a name has
+// RocketMQ's meaning in a Kafka header too.
 func IsUserName(name string) bool { return userNames[name] }
 
-// IsInternalName says that only a broker, or a client's internals, may set the property; a Kafka header of that name is shown to
-// RocketMQ readers under a marked name.
+// IsInternalName reports whether only a broker or client internals may set the property. RocketMQ consumers see a Kafka
+// header of that name under a marked name.
 func IsInternalName(name string) bool {
 	return internalNames[name] || strings.HasPrefix(name, transientPrefix)
 }
 
-// frequentNames are those that nearly every RocketMQ message has, by themselves.
+// frequentNames interns the names that nearly every RocketMQ message has.
 var frequentNames = func() map[string]string {
 	m := make(map[string]string)
 	for _, name := range []string{
@@ -74,7 +74,7 @@ var frequentNames = func() map[string]string {
 	return m
 }()
 
-// internName makes a string of a name, without an allocation if it is a frequent one.
+// internName converts a name to a string, without allocating for a frequent name.
 func internName(b []byte) string {
 	if name, ok := frequentNames[string(b)]; ok {
 		return name

@@ -5,9 +5,10 @@ import (
 	"fmt"
 )
 
-// ConvertMessageSet makes one record batch of what a producer sent as a message set of format 0 or 1, compressed as it came.
-// Offsets that the producer wrote mean nothing. Records of format 0 have no time (-1). A set has plain messages, or one
-// compressed one, as Kafka's LogValidator wants it; MaxBatchBytes bounds each message of the set, and the batch.
+// ConvertMessageSet converts a produced message set of format 0 or 1 to one record batch with the same codec. The
+// producer's offsets are ignored. Records of format 0 have no timestamp (-1). As Kafka's LogValidator requires, a set
+// has either uncompressed messages or a single compressed one. MaxBatchBytes limits each message of the set, and the
+// batch.
 //
 // Errors: ErrCorrupt, ErrInvalidRecord, ErrCodec, ErrTimestamp, ErrTooLarge, ErrExpansion.
 func ConvertMessageSet(set []byte, l Limits) (Batch, error) {
@@ -24,7 +25,7 @@ func ConvertMessageSet(set []byte, l Limits) (Batch, error) {
 	}()
 	if outer.codec() != CodecNone {
 		if len(rest) > 0 {
-			return nil, fmt.Errorf("%w: a compressed message with another behind it", ErrInvalidRecord)
+			return nil, fmt.Errorf("%w: a compressed message is followed by another message", ErrInvalidRecord)
 		}
 		return c.convertWrapper(&outer, len(set))
 	}
@@ -42,7 +43,7 @@ func ConvertMessageSet(set []byte, l Limits) (Batch, error) {
 	}
 }
 
-// conversion gathers records.
+// conversion accumulates the converted records.
 type conversion struct {
 	limits       Limits
 	plain        []byte // the records so far
@@ -127,7 +128,7 @@ func (c *conversion) convertWrapper(m *oldMessage, size int) (Batch, error) {
 	return c.batch(codec)
 }
 
-// batch compresses what was gathered and puts the header before it.
+// batch compresses the records and prepends the header.
 func (c *conversion) batch(codec Codec) (Batch, error) {
 	b := make(Batch, BatchHeaderBytes, BatchHeaderBytes+len(c.plain))
 	b = compress(b, c.plain, codec, 0)
@@ -140,10 +141,10 @@ func (c *conversion) batch(codec Codec) (Batch, error) {
 
 const gatedBytes = 8 << 20
 
-// expandingMuch is held by who expands more than gatedBytes into memory: one at a time, besides the many small ones.
+// expandingMuch allows only one decompression of more than gatedBytes at a time. Smaller ones are not affected.
 var expandingMuch = make(chan struct{}, 1)
 
-// expandGated expands src into pooled memory, which leave gives back. The caller holds a place in expanding. Errors:
+// expandGated decompresses src into pooled memory, which leave releases. The caller holds a slot in expanding. Errors:
 // ErrExpansion, ErrInvalidRecord.
 func expandGated(src []byte, codec Codec, limit int) (plain []byte, leave func(), err error) {
 	buf := takeBuffer()

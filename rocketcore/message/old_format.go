@@ -6,13 +6,14 @@ import (
 	"hash/crc32"
 )
 
-// Message sets of format 0 and 1 are what Kafka's clients spoke before 0.11 (KIP-31, KIP-32; LegacyRecord). Nothing is stored
-// in them: what old producers send is converted by ConvertMessageSet, what old consumers fetch by OldWriter.
+// Kafka clients before 0.11 use message sets of format 0 and 1 (KIP-31, KIP-32; LegacyRecord). These formats are never
+// stored: ConvertMessageSet converts from them for old producers, and OldWriter converts to them for old consumers.
 //
-// A message is: offset, int64; size of what follows, int32; CRC-32 (IEEE) of what follows it; magic; attributes (bits 0-2
-// codec, in format 1 bit 3 log append time); in format 1 a timestamp, int64; key and value, each behind an int32 length, -1
-// for null. The value of a message with a codec is a compressed set of messages of the same format. Offsets in such an
-// inner set are absolute in format 0 and, in format 1, relative to its first message; the outer offset is that of the last.
+// A message consists of: offset, int64; size of the rest, int32; CRC-32 (IEEE) of the rest; magic; attributes (bits 0-2
+// codec; in format 1, bit 3 log append time); in format 1 a timestamp, int64; key and value, each preceded by an int32
+// length, -1 for null. The value of a message with a codec is a compressed set of messages of the same format. Offsets
+// in such an inner set are absolute in format 0, and relative to its first message in format 1. The outer offset is
+// that of the last inner message.
 const (
 	oldAtSize        = 8
 	oldPrefixBytes   = 12 // offset and size
@@ -26,7 +27,7 @@ const (
 // noTimestamp is the time of a record that has none.
 const noTimestamp = -1
 
-// IsOldFormat says that a records field begins like a message set of format 0 or 1.
+// IsOldFormat reports whether a records field begins with a message set of format 0 or 1.
 func IsOldFormat(records []byte) bool { return len(records) > atMagic && records[atMagic] < magicV2 }
 
 // oldMessage is one message of a set. key and value share its memory.
@@ -39,8 +40,8 @@ type oldMessage struct {
 
 func (m *oldMessage) codec() Codec { return Codec(m.attributes & attrCodec) }
 
-// cutOldMessage takes the first message off a set. Errors: ErrCorrupt if it is cut short or its CRC is wrong,
-// ErrInvalidRecord if it is intact and breaks the format.
+// cutOldMessage parses the first message of a set. Errors: ErrCorrupt if it is truncated or its CRC is wrong,
+// ErrInvalidRecord if it is intact but malformed.
 func cutOldMessage(set []byte) (m oldMessage, rest []byte, err error) {
 	if len(set) < oldHeaderBytes {
 		return m, nil, fmt.Errorf("%w: %d bytes are left in a message set", ErrCorrupt, len(set))
@@ -52,7 +53,7 @@ func cutOldMessage(set []byte) (m oldMessage, rest []byte, err error) {
 	whole := set[: oldPrefixBytes+size : oldPrefixBytes+size]
 	stored := binary.BigEndian.Uint32(whole[oldPrefixBytes:])
 	if crc := crc32.ChecksumIEEE(whole[oldAtMagic:]); crc != stored {
-		return m, nil, fmt.Errorf("%w: CRC of a message is %08x, the bytes have %08x", ErrCorrupt, stored, crc)
+		return m, nil, fmt.Errorf("%w: message has stored CRC %08x, computed %08x", ErrCorrupt, stored, crc)
 	}
 	m = oldMessage{magic: int8(whole[oldAtMagic]), attributes: int8(whole[oldAtAttributes]), timestamp: noTimestamp}
 	fields := whole[oldHeaderBytes:]
@@ -76,7 +77,7 @@ func cutOldMessage(set []byte) (m oldMessage, rest []byte, err error) {
 	return m, set[len(whole):], nil
 }
 
-// cutOldBytes takes a nullable field off.
+// cutOldBytes parses a nullable field.
 func cutOldBytes(b []byte) (field, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return nil, nil, false

@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// In format 0, Kafka's clients computed the checksum of an lz4 frame's descriptor over the frame's magic too
-// (KAFKA-3160). A frame from them is mended before anybody else looks at it, and a frame for them is broken.
+// In format 0, Kafka clients include the frame's magic in the checksum of an lz4 frame descriptor (KAFKA-3160). The
+// checksum is corrected in frames from these clients, and made incorrect in frames for them.
 
 const lz4FlagContentSize = 0x08
 
-// lz4Descriptor returns where the descriptor's checksum stands; 0 if there is no whole descriptor.
+// lz4Descriptor returns the offset of the descriptor's checksum, or 0 if the descriptor is incomplete.
 func lz4Descriptor(frame []byte) int {
 	if len(frame) < 7 || binary.LittleEndian.Uint32(frame) != lz4FrameMagic {
 		return 0
@@ -26,7 +26,7 @@ func lz4Descriptor(frame []byte) int {
 	return at
 }
 
-// mendLZ4 returns the frame with the checksum that belongs there.
+// mendLZ4 returns a copy of the frame with the correct checksum.
 func mendLZ4(frame []byte) []byte {
 	at := lz4Descriptor(frame)
 	if at == 0 {
@@ -37,14 +37,14 @@ func mendLZ4(frame []byte) []byte {
 	return frame
 }
 
-// breakLZ4 puts the checksum there that clients of format 0 expect.
+// breakLZ4 writes the incorrect checksum that clients of format 0 expect.
 func breakLZ4(frame []byte) {
-	if at := lz4Descriptor(frame); at == 6 { // ours has no content size
+	if at := lz4Descriptor(frame); at == 6 { // frames written here have no content size
 		frame[at] = byte(xxh32(frame[:at]) >> 8)
 	}
 }
 
-// xxh32 is XXH32 with seed 0 of fewer than 16 bytes, which spare its main loop.
+// xxh32 is XXH32 with seed 0, for inputs under 16 bytes, which do not need its main loop.
 func xxh32(b []byte) uint32 {
 	const p1, p2, p3, p4, p5 = 2654435761, 2246822519, 3266489917, 668265263, 374761393
 	h := uint32(p5) + uint32(len(b))

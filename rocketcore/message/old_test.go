@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// oldSet writes messages one behind the other, with franz-go's codec; offsets count from 0.
+// oldSet writes consecutive messages with franz-go's codec. Offsets start at 0.
 func oldSet(magic int8, attributes int8, records ...Record) []byte {
 	var set []byte
 	for i, r := range records {
@@ -215,7 +215,7 @@ func TestOldWriter(t *testing.T) {
 		if err := w.Begin(Build(oldRecords(), BuildOptions{Codec: CodecGzip}), 900); err != nil {
 			t.Fatal(err)
 		}
-		w.End() // a batch of which nothing is wanted leaves nothing
+		w.End() // an empty batch writes nothing
 		if err := w.Begin(Build(oldRecords(), BuildOptions{Codec: CodecZstd}), 0); !errors.Is(err, ErrCodec) {
 			t.Errorf("zstd: %v", err)
 		}
@@ -268,7 +268,8 @@ func TestXXH32(t *testing.T) {
 	}
 }
 
-// FuzzMessageSet takes bytes as what an old producer sent: what is accepted is a good batch, and comes back from it the same.
+// FuzzMessageSet uses the input as a produced message set. An accepted set must give a valid batch that converts back
+// to the same records.
 func FuzzMessageSet(f *testing.F) {
 	for magic := int8(0); magic <= 1; magic++ {
 		f.Add(oldSet(magic, 0, oldRecords()...))
@@ -279,7 +280,7 @@ func FuzzMessageSet(f *testing.F) {
 	f.Add([]byte(strings.Repeat("\xff", 50)))
 	f.Fuzz(func(t *testing.T, set []byte) {
 		convertAndBack(t, set)
-		if len(set) > oldHeaderBytes { // with a size and a CRC that fit
+		if len(set) > oldHeaderBytes { // also with a corrected size and CRC
 			set = bytes.Clone(set)
 			binary.BigEndian.PutUint32(set[8:], uint32(len(set)-12))
 			convertAndBack(t, sealOld(set))

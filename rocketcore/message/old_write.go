@@ -10,16 +10,16 @@ import (
 	"github.com/klauspost/compress/snappy"
 )
 
-// OldWriter writes batches as messages of format 0 or 1 for consumers that know nothing else. Headers are dropped, as Kafka
-// dropped them, and in format 0 timestamps; a batch keeps its codec. For each batch: Begin, Add for each record in order, End.
-// What is compressed is written as a stream, so that no more is held than what comes out. The zero value is not valid.
+// OldWriter writes batches as messages of format 0 or 1, for old consumers. As in Kafka, it drops headers and, in
+// format 0, timestamps; a batch keeps its codec. For each batch, call Begin, Add for each record in order, and End.
+// Compression is streamed, so only the output is buffered. The zero value is not valid.
 type OldWriter struct {
 	magic int8
 
 	codec   Codec
 	logTime bool // the batch has the broker's time
 	out     bytes.Buffer
-	start   int // in out, of the message that wraps the batch's
+	start   int // offset in out of the batch's wrapper message
 	packed  io.WriteCloser
 	base    Offset // of the batch's first record
 	last    Offset // of the record that was added last
@@ -31,11 +31,11 @@ type OldWriter struct {
 // NewOldWriter returns a writer of format 0 or 1.
 func NewOldWriter(magic int8) *OldWriter { return &OldWriter{magic: magic} }
 
-// Begin starts a batch whose first record has offset base. ErrCodec says that the formats do not know its codec: zstd came
-// later (KIP-110).
+// Begin starts a batch whose first record has offset base. It returns ErrCodec for zstd, which the old formats do not
+// support (KIP-110).
 func (w *OldWriter) Begin(b Batch, base Offset) error {
 	if b.Codec() > CodecLZ4 {
-		return fmt.Errorf("%w: %v is not known to message sets of format %d", ErrCodec, b.Codec(), w.magic)
+		return fmt.Errorf("%w: %v is not supported in message sets of format %d", ErrCodec, b.Codec(), w.magic)
 	}
 	w.codec, w.logTime, w.base, w.added, w.latest = b.Codec(), b.IsLogAppendTime(), base, 0, noTimestamp
 	if w.start = w.out.Len(); w.codec != CodecNone {
@@ -85,13 +85,13 @@ func (w *OldWriter) End() {
 	binary.BigEndian.PutUint32(whole[oldPrefixBytes:], crc32.ChecksumIEEE(whole[oldAtMagic:]))
 }
 
-// Len is how many bytes were written so far, a little less while a batch is being compressed.
+// Len returns the number of bytes written so far, excluding those that the compressor still buffers.
 func (w *OldWriter) Len() int { return w.out.Len() }
 
 // Bytes are the message sets that were written. They are valid until the next Begin.
 func (w *OldWriter) Bytes() []byte { return w.out.Bytes() }
 
-// Truncate takes back what was written behind the first n bytes, between batches.
+// Truncate discards everything after the first n bytes. It must be called between batches.
 func (w *OldWriter) Truncate(n int) { w.out.Truncate(n) }
 
 func (w *OldWriter) headerBytes() int {
@@ -101,7 +101,7 @@ func (w *OldWriter) headerBytes() int {
 	return oldHeaderBytes
 }
 
-// header fills in what stands before key and value, but for the CRC. Its memory is the writer's.
+// header encodes the fields before the key and value, except the CRC, into the writer's scratch buffer.
 func (w *OldWriter) header(value, key int, offset Offset, timestamp int64, codec Codec) []byte {
 	h := w.scratch[:w.headerBytes()]
 	binary.BigEndian.PutUint64(h, uint64(offset))
@@ -116,7 +116,7 @@ func (w *OldWriter) header(value, key int, offset Offset, timestamp int64, codec
 	return h
 }
 
-// message writes one message, in pieces. Writing to memory can't fail.
+// message writes one message, in pieces. Writing to memory cannot fail.
 func (w *OldWriter) message(to io.Writer, offset Offset, r *Record) {
 	h := w.header(len(r.Value), len(r.Key), offset, r.Timestamp, CodecNone)
 	keySize, valueSize := oldLength(r.Key), oldLength(r.Value)

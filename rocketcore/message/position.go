@@ -16,12 +16,13 @@ const (
 	MaxIndex = 1<<indexBits - 1
 )
 
-// Position names one record of a shard for life: the sign bit clear, 43 bits index of its log entry, 20 bits ordinal of the
-// record within the entry. It is what RocketMQ calls the commitlog offset: opaque to clients, who send it back.
+// Position permanently identifies one record of a shard: a clear sign bit, 43 bits for the index of its log entry, and
+// 20 bits for the record's ordinal in the entry. It serves as RocketMQ's commitlog offset, which clients treat as
+// opaque and send back.
 type Position int64
 
-// NewPosition joins an entry's index and a record's ordinal. Either out of range is a broken invariant and panics: the log
-// bundles commands so that neither happens.
+// NewPosition combines an entry's index and a record's ordinal. It panics if either is out of range, which the log's
+// bundling of commands prevents.
 func NewPosition(index uint64, ordinal int) Position {
 	if index > MaxIndex || ordinal < 0 || ordinal > MaxOrdinal {
 		panic(fmt.Sprintf("position out of range: index %d, ordinal %d", index, ordinal))
@@ -35,7 +36,8 @@ func (p Position) Index() uint64 { return uint64(p) >> ordinalBits }
 // Ordinal is the record's number within the entry, from 0.
 func (p Position) Ordinal() int { return int(p & MaxOrdinal) }
 
-// Valid is false for what no log entry has: a negative number, as a client may send one, and index 0.
+// Valid reports whether a log entry can have the position. It is false for a negative number, which a client may send,
+// and for index 0.
 func (p Position) Valid() bool { return p > MaxOrdinal }
 
 // String writes index and ordinal, as in "4711.3".
@@ -46,13 +48,13 @@ func (p Position) String() string {
 	return strconv.FormatUint(p.Index(), 10) + "." + strconv.Itoa(p.Ordinal())
 }
 
-// ParsePosition reads what String wrote, or the plain decimal number that RocketMQ tools show.
+// ParsePosition parses the output of String, or the plain decimal number that RocketMQ tools show.
 func ParsePosition(s string) (Position, error) {
 	head, tail, dotted := strings.Cut(s, ".")
 	index, err := strconv.ParseUint(head, 10, 63)
 	if !dotted {
 		if err != nil {
-			return 0, fmt.Errorf("position %q is no number", s)
+			return 0, fmt.Errorf("position %q is not a number", s)
 		}
 		return Position(index), nil
 	}

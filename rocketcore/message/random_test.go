@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// trickyNames are drawn often, so that names that mean something meet each other.
+// trickyNames are chosen often, so that names with a special meaning occur together.
 var trickyNames = []string{
 	"TAGS", "TAGS", "KEYS", "KEYS", "DELAY", "UNIQ_KEY", "REAL_TOPIC", "TRAN_MSG", "POP_CK", "__RMQ.TRANSIENT.x",
 	"__kafka.key", "__kafka.null", "__kafka.", "__kafka.x", "__kafka.h.0.t.a", "__kafka.h.0.b.REAL_TOPIC", "__kafka.h.1.n.a",
@@ -53,7 +53,7 @@ func randomBytes(rng *rand.Rand) []byte {
 	for i := range b {
 		b[i] = byte(rng.Uint32())
 		if rng.IntN(3) == 0 {
-			b[i] = byte(rng.IntN(4)) // separators, and what is near them
+			b[i] = byte(rng.IntN(4)) // separators and adjacent byte values
 		}
 	}
 	return b

@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// CodecNamed finds a codec by the name that Kafka's compression.type has for it: that of String, but "uncompressed" for none.
+// CodecNamed finds a codec by its name in Kafka's compression.type: the same as String, except "uncompressed" for
+// CodecNone.
 func CodecNamed(name string) (Codec, bool) {
 	if name == "uncompressed" {
 		return CodecNone, true
@@ -18,9 +19,9 @@ func CodecNamed(name string) (Codec, bool) {
 	return 0, false
 }
 
-// Recompress returns the batch with its records in another codec, at one of Kafka's levels for it, 0 being its default; the
-// header says all else that it said. The records are not looked at. The batch must have passed CheckBatch. MaxBatchBytes bounds
-// the result.
+// Recompress returns the batch with its records in another codec, at a Kafka compression level, where 0 is the default.
+// The other header fields are unchanged, and the records are not decoded. The batch must have passed CheckBatch.
+// MaxBatchBytes limits the result.
 //
 // Errors: ErrExpansion, ErrInvalidRecord, ErrTooLarge.
 func (b Batch) Recompress(codec Codec, level int, l Limits) (Batch, error) {

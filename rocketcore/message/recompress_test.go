@@ -32,10 +32,10 @@ func TestRecompress(t *testing.T) {
 	}
 }
 
-// A level that tries harder makes less of the same records, and every level's work can be read.
+// A higher level gives smaller output, and the output of every level can be read.
 func TestCompressionLevels(t *testing.T) {
 	records := make([]Record, 400)
-	for i := range records { // lines that resemble each other, far apart
+	for i := range records { // similar lines that are far apart
 		records[i].Value = fmt.Appendf(nil, "order %d of customer %d: %d pieces at %d cents, %x", i, i*i%97, i%7, i*31%1000, i*i*i)
 	}
 	plain := Build(records, BuildOptions{})

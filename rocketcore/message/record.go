@@ -5,22 +5,22 @@ import (
 	"fmt"
 )
 
-// Record is one record of a batch. Slices that were decoded share the memory of the batch or of its expansion.
+// Record is one record of a batch. Decoded slices share the memory of the batch or of its decompressed data.
 type Record struct {
-	OffsetDelta int32  // offset less the batch's base offset
-	Timestamp   int64  // ms; the batch's time if that is the broker's
-	Key         []byte // nil = null, which is not the empty key
-	Value       []byte // nil = null, a tombstone; not the empty value
+	OffsetDelta int32  // offset minus the batch's base offset
+	Timestamp   int64  // ms; the batch's timestamp with log append time
+	Key         []byte // nil is null, which differs from an empty key
+	Value       []byte // nil is null (a tombstone), which differs from an empty value
 	Headers     []Header
 }
 
-// Header is one header of a record: any name, repeated at will, with any bytes.
+// Header is one header of a record. Names may repeat, and values are arbitrary bytes.
 type Header struct {
 	Key   string
 	Value []byte // nil = null
 }
 
-// Clone copies the record and all it holds, but for header names, which are never changed.
+// Clone returns a deep copy of the record. Header names are immutable and are shared.
 func (r *Record) Clone() Record {
 	c := *r
 	size := len(r.Key) + len(r.Value)
@@ -46,10 +46,10 @@ func (r *Record) Clone() Record {
 	return c
 }
 
-// Records expands and decodes all records. They share one buffer of their own if the batch is compressed, and the batch's
-// memory if it is not. It needs a batch that passed CheckBatch.
+// Records decompresses and decodes all records. They share one new buffer if the batch is compressed, and the batch's
+// memory otherwise. The batch must have passed CheckBatch.
 //
-// Errors: ErrExpansion beyond a limit, ErrInvalidRecord if the records are not what the header says.
+// Errors: ErrExpansion if a limit is exceeded, ErrInvalidRecord if the records do not match the header.
 func (b Batch) Records(l Limits) ([]Record, error) {
 	it, err := b.Iterate(l)
 	if err != nil {
@@ -80,17 +80,18 @@ func (b Batch) Records(l Limits) ([]Record, error) {
 	return records, it.Err()
 }
 
-// Iterator walks a batch's records without an allocation for each. It is for one goroutine.
+// Iterator iterates over a batch's records without allocating per record. It is not safe for concurrent use.
 type Iterator struct {
 	walk    walk
 	raw     rawRecord
 	record  Record
 	headers []Header // backing of record.Headers, reused
-	pooled  *[]byte  // the expansion, nil if the batch is not compressed
+	pooled  *[]byte  // decompression buffer; nil if the batch is not compressed
 	err     error
 }
 
-// Iterate expands a batch that passed CheckBatch and stands before its first record. Close gives the buffer back.
+// Iterate decompresses a batch that passed CheckBatch and returns an iterator before its first record. Close releases
+// the buffer.
 //
 // Errors: ErrExpansion, ErrInvalidRecord.
 func (b Batch) Iterate(l Limits) (*Iterator, error) {
@@ -118,7 +119,7 @@ func (it *Iterator) Open(b Batch, l Limits) error {
 	return nil
 }
 
-// keptHeaders bounds what a closed iterator keeps.
+// keptHeaders limits the header capacity that a closed iterator keeps.
 const keptHeaders = 256
 
 // Next decodes the next record; false at the end or at an error.
@@ -134,7 +135,7 @@ func (it *Iterator) Next() bool {
 	return more && err == nil
 }
 
-// fill makes record of raw.
+// fill sets it.record from it.raw.
 func (it *Iterator) fill() error {
 	it.record = Record{
 		OffsetDelta: it.raw.offsetDelta,
@@ -149,7 +150,7 @@ func (it *Iterator) fill() error {
 	it.headers = it.headers[:0]
 	h := it.raw.headerWalk()
 	for h.next() {
-		// The records of a batch mostly have the same headers in the same order: keep the name of the one before.
+		// The records of a batch usually have the same headers in the same order, so reuse the previous record's name.
 		if i := len(it.headers); i < len(known) && known[i].Key == string(h.name) {
 			it.headers = append(it.headers, Header{known[i].Key, h.value})
 		} else {
@@ -160,14 +161,14 @@ func (it *Iterator) fill() error {
 	return h.err
 }
 
-// Record is the record that Next decoded. It and all it holds, but for header names, are valid until the next call of Next
-// or Close.
+// Record returns the record that Next decoded. The record and its data, except header names, are valid until the next
+// call of Next or Close.
 func (it *Iterator) Record() *Record { return &it.record }
 
-// Err is why Next returned false, nil at the end: ErrInvalidRecord or ErrExpansion.
+// Err returns the error that stopped Next, ErrInvalidRecord or ErrExpansion, or nil at the end of the batch.
 func (it *Iterator) Err() error { return it.err }
 
-// Close gives the expansion buffer back; the last record must not be used any more.
+// Close releases the decompression buffer. The last record must not be used afterwards.
 func (it *Iterator) Close() {
 	if it.pooled != nil {
 		giveBuffer(it.pooled)
@@ -178,7 +179,7 @@ func (it *Iterator) Close() {
 	it.record = Record{}
 	it.headers = it.headers[:cap(it.headers)]
 	for i := range it.headers {
-		it.headers[i].Value = nil // the names are known when the iterator is opened again
+		it.headers[i].Value = nil // keep the names for the next Open
 	}
 	if len(it.headers) > keptHeaders {
 		it.headers = nil

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// batchOf puts hand-made record bytes behind a header that says count records.
+// batchOf prepends a header with the given record count to raw record bytes.
 func batchOf(codec Codec, count int, body []byte) Batch {
 	b := Batch(compress(make([]byte, BatchHeaderBytes), body, codec, 0))
 	b.putHeader(count, goldenTime, goldenTime, BuildOptions{Codec: codec})

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// scan walks the records of a batch without holding them: it is what CheckRecords sees. It knows the same rules as walk,
-// which is for those who need keys and values in memory; the fuzz targets hold the two against each other.
+// scan validates the records of a batch as a stream, for CheckRecords. It enforces the same rules as walk, which serves
+// callers that need keys and values in memory. The fuzz targets check that the two agree.
 type scan struct {
 	*stream
 	limits    Limits
@@ -18,11 +18,11 @@ type scan struct {
 	fixedTime bool // baseTime is the time of every record
 }
 
-// scanned is what is known of a record that went by.
+// scanned summarizes a scanned record.
 type scanned struct {
 	timestamp  int64
 	nullKey    bool
-	systemName bool // a header by which a producer may steer RocketMQ
+	systemName bool // has a header with a RocketMQ meaning
 }
 
 func newScan(b Batch, s *stream, l Limits) scan {
@@ -33,7 +33,7 @@ func newScan(b Batch, s *stream, l Limits) scan {
 	return c
 }
 
-// next scans a record; false behind the last one, after which nothing may follow.
+// next scans a record. It returns false after the last one, which must end the data.
 func (c *scan) next(r *scanned) (bool, error) {
 	if c.count <= 0 {
 		if rest := c.peek(1); len(rest) > 0 || c.count < 0 {
@@ -46,21 +46,22 @@ func (c *scan) next(r *scanned) (bool, error) {
 	*r = scanned{timestamp: c.baseTime}
 	if err := c.record(r); err != nil {
 		if failure := c.failure(c.limits); failure != nil {
-			return false, failure // the stream's own trouble explains what was missing
+			return false, failure // a stream error is the root cause
 		}
 		return false, err
 	}
 	return true, nil
 }
 
-// skim is a short way over good records that are seen whole. It stops before any other, which next then judges.
+// skim is the fast path for valid records that are entirely in the window. It stops before any other record, which next
+// then checks.
 func (c *scan) skim(rules *RecordRules, checked *Checked) {
-	const head = 4*shortBytes + 2 // what shortVarint may look at up to the key
+	const head = 4*shortBytes + 2 // bytes that shortVarint may read before the key
 	earliest, latest := rules.timeRange()
 	rest, last := c.seen, c.index+c.count
 	for c.index < last && len(rest) >= head {
 		size, begin := shortVarint(rest, 0)
-		delta, at := shortVarint(rest, begin+1) // behind the attributes
+		delta, at := shortVarint(rest, begin+1) // after the attributes
 		offset, at := shortVarint(rest, at)
 		key, at := shortVarint(rest, at)
 		at += max(key, 0)
@@ -90,7 +91,7 @@ func (c *scan) skim(rules *RecordRules, checked *Checked) {
 	c.count = last - c.index
 }
 
-// skimHeaders takes note of the headers that begin at a place, if they are good and end where their record does.
+// skimHeaders records the headers that begin at an offset, if they are valid and end with their record.
 func (c *scan) skimHeaders(b []byte, at, end int, checked *Checked) bool {
 	if at >= len(b)-shortBytes {
 		return false
@@ -122,11 +123,11 @@ func (c *scan) skimHeaders(b []byte, at, end int, checked *Checked) bool {
 	return true
 }
 
-// A short number takes up to shortBytes, and so lies within ±shortMost.
+// A short varint has at most shortBytes bytes, so its value is within ±shortMax.
 const shortBytes, shortMost = 3, 1 << 20
 
-// shortVarint reads a zigzag number at a place, behind which there are more than shortBytes, and returns where it ends. A number that is not short
-// comes out below -shortMost. It has to stay small enough for the compiler to inline it.
+// shortVarint reads a zigzag varint at an offset that is followed by more than shortBytes bytes, and returns its value
+// and end. A longer varint yields a value below -shortMax. The function must stay small enough to be inlined.
 func shortVarint(b []byte, at int) (n, behind int) {
 	w := int(binary.LittleEndian.Uint32(b[at:]))
 	n, behind = w&0x7f, at+1
@@ -146,7 +147,7 @@ func (c *scan) record(r *scanned) error {
 	return c.scanHeaders(r)
 }
 
-// fields takes what comes before a record's headers.
+// fields scans the fields before a record's headers.
 func (c *scan) fields(r *scanned) error {
 	size, ok := c.varint()
 	if !ok || size < 0 {
@@ -218,10 +219,10 @@ func (c *scan) nullable() (int32, bool) {
 }
 
 func (c *scan) malformed(what string) error {
-	return fmt.Errorf("%w: record %d: %s is not as the format has it", ErrInvalidRecord, c.index, what)
+	return fmt.Errorf("%w: record %d: %s is malformed", ErrInvalidRecord, c.index, what)
 }
 
-// longestUserName is how much of a header's name has to be seen to tell whether it is one of userNames.
+// longestUserName is the length of the longest name in userNames.
 var longestUserName = func() (n int) {
 	for name := range userNames {
 		n = max(n, len(name))

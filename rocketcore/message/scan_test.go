@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// someRecords have numbers of one to four bytes in every field, null and empty ones, and times on both sides of a topic's bounds.
+// someRecords returns records with varints of one to four bytes in every field, null and empty fields, and timestamps
+// inside and outside a topic's bounds.
 func someRecords(rng *rand.Rand) []Record {
 	some := func() []byte {
 		if n := []int{-1, 0, 5, 63, 64, 300, 9000}[rng.IntN(7)]; n >= 0 {
@@ -29,7 +30,7 @@ func someRecords(rng *rand.Rand) []Record {
 	return records
 }
 
-// What CheckRecords says follows from the records themselves, whichever way it takes over them, also when a byte of the batch is wrong.
+// CheckRecords agrees with the decoded records on both its fast and slow paths, also when a byte of the batch is wrong.
 func TestCheckRecordsAgreesWithTheRecords(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	for round := range 20_000 {

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// windowBytes is what is seen of a stream at a time.
+	// windowBytes is the size of a stream's buffer.
 	windowBytes = 32 << 10
-	// wholeBytes is up to where zstd is expanded in one go, which is faster than in a stream.
+	// wholeBytes is the size up to which zstd is decompressed in one call, which is faster than streaming.
 	wholeBytes = 1 << 20
-	// streamedZstdWindow is the largest window of a zstd stream. What has a larger one is expanded in one go: the stream
-	// would keep a buffer of the window's size, whatever it holds.
+	// streamedZstdWindow is the largest zstd window that is streamed. Data with a larger window is decompressed in one
+	// call, because a stream would allocate the whole window regardless of the content.
 	streamedZstdWindow = 8 << 20
 )
 
@@ -29,20 +29,20 @@ var (
 	streamZstdReaders sync.Pool
 )
 
-// stream is the records of a batch as they come out of decompression, seen through a window. It never holds more than that
-// and what the decompressor needs, so that a batch can be looked through whatever it expands to.
+// stream reads the decompressed records of a batch through a fixed window. It holds only the window and the
+// decompressor's state, so a batch of any decompressed size can be scanned.
 type stream struct {
-	src    io.Reader // nil: all of it is in seen
+	src    io.Reader // nil if all data is in seen
 	window *[windowBytes]byte
-	give   func() // puts back what the bytes come from
+	give   func() // returns the source to its pool
 
-	seen []byte // not taken yet
-	pos  int64  // bytes taken so far
-	left int    // bytes that may still come out of src
-	err  error  // why src ended, nil while it goes on
+	seen []byte // buffered and not consumed
+	pos  int64  // bytes consumed
+	left int    // bytes that may still be read from src
+	err  error  // error from src, or nil
 }
 
-// openStream stands before the records. The caller was admitted (Batch.admit) and calls close.
+// openStream returns a stream at the first record. The caller must have called Batch.admit, and must close the stream.
 func (b Batch) openStream(l Limits, whole int) (*stream, error) {
 	body := b[BatchHeaderBytes:]
 	s := &stream{left: l.MaxExpandedBytes}
@@ -70,7 +70,7 @@ func (b Batch) openStream(l Limits, whole int) (*stream, error) {
 	return s, nil
 }
 
-// expand is for what is better expanded in one go.
+// expand decompresses the whole batch in one call.
 func (s *stream) expand(b Batch, l Limits) (err error) {
 	s.seen, s.give, err = expandGated(b[BatchHeaderBytes:], b.Codec(), l.MaxExpandedBytes)
 	return err
@@ -108,14 +108,14 @@ func (s *stream) openZstd(body []byte) error {
 		return err
 	}
 	s.src, s.give = r, func() {
-		_ = r.Reset(nil) // lets go of the batch; it can't fail
+		_ = r.Reset(nil) // releases the batch; cannot fail
 		streamZstdReaders.Put(r)
 	}
 	return nil
 }
 
-// streamable says whether a zstd body is to be read as a stream: it may hold more than whole bytes, and all its windows are
-// small. What can't be understood is left to the decoder that expands it.
+// streamable reports whether a zstd body should be streamed: it may exceed whole bytes, and all its windows are small.
+// Malformed input is left to the non-streaming decoder.
 func streamable(body []byte, whole int) bool {
 	if bound, err := zstdBound(body, whole); errors.Is(err, errBroken) || err == nil && bound <= whole {
 		return false
@@ -138,7 +138,7 @@ func streamable(body []byte, whole int) bool {
 	return true
 }
 
-// close gives everything back to its pool.
+// close returns all buffers to their pools.
 func (s *stream) close() {
 	if s.give != nil {
 		s.give()
@@ -149,7 +149,7 @@ func (s *stream) close() {
 	*s = stream{}
 }
 
-// fill reads on, behind what is seen, which moves to the window's front. It leaves err set at the end.
+// fill moves the buffered bytes to the front of the window and reads more. It sets err at the end of the data.
 func (s *stream) fill() {
 	if s.src == nil {
 		s.err = io.EOF
@@ -172,7 +172,8 @@ func (s *stream) fill() {
 	s.seen = s.window[:n]
 }
 
-// peek makes n bytes seen, n being small; it returns all that are seen, fewer at the end.
+// peek buffers at least n bytes, where n is small, and returns all buffered bytes. It returns fewer only at the end of
+// the data.
 func (s *stream) peek(n int) []byte {
 	for len(s.seen) < n && s.err == nil {
 		s.fill()
@@ -185,7 +186,7 @@ func (s *stream) take(n int) {
 	s.pos += int64(n)
 }
 
-// skip takes n bytes, of which many may not be seen yet; false if there are fewer.
+// skip consumes n bytes, which may exceed the buffer. It returns false if the data is shorter.
 func (s *stream) skip(n int64) bool {
 	for n > int64(len(s.seen)) {
 		n -= int64(len(s.seen))
@@ -232,7 +233,8 @@ func (s *stream) varlong() (int64, bool) {
 	return v, true
 }
 
-// failure is why something could not be read: the limit, broken compression, or simply the end.
+// failure returns the reason for a failed read: the size limit, corrupt compressed data, or nil for the end of the
+// data.
 func (s *stream) failure(l Limits) error {
 	switch {
 	case errors.Is(s.err, errExpandsTooFar):

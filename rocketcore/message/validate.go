@@ -14,13 +14,13 @@ type RecordRules struct {
 	// BeforeMax and AfterMax bound how far a record's time may lie before and after Now
 	// (message.timestamp.before.max.ms and message.timestamp.after.max.ms), in whole milliseconds; zero = no bound.
 	BeforeMax, AfterMax time.Duration
-	// LogAppendTime: the topic stamps its own time, so the records' times don't matter.
+	// LogAppendTime indicates that the broker sets the timestamps, so those of the records are not checked.
 	LogAppendTime bool
-	// RequireKeys refuses null keys: the topic is compacted.
+	// RequireKeys rejects null keys, for compacted topics.
 	RequireKeys bool
 }
 
-// timeRange is the earliest and the latest time that a record may have.
+// timeRange returns the earliest and latest valid record timestamp.
 func (r *RecordRules) timeRange() (earliest, latest int64) {
 	earliest, latest = math.MinInt64, math.MaxInt64
 	if r.BeforeMax > 0 && !r.LogAppendTime {
@@ -32,25 +32,25 @@ func (r *RecordRules) timeRange() (earliest, latest int64) {
 	return earliest, latest
 }
 
-// Checked is what CheckRecords learned on its way.
+// Checked is the summary of a batch that CheckRecords returns.
 type Checked struct {
 	MaxTimestamp  int64 // of the records; -1 if none has a time
 	ExpandedBytes int
 	NullKeys      int
-	// SystemNames says that a header has a name by which a producer may steer RocketMQ (TAGS, DELAY, …).
+	// SystemNames indicates that a header has a name with a RocketMQ meaning (TAGS, DELAY, …).
 	SystemNames bool
 }
 
-// RecordError says which record of a batch breaks a rule.
+// RecordError identifies a record of a batch that violates a rule.
 type RecordError struct {
 	Index  int // in the batch, from 0
 	Reason string
 }
 
-// RecordsError lists the records that break a rule, at most MaxRecordErrors of them. It unwraps to ErrInvalidRecord or
-// ErrTimestamp. Produce v8 and later answers with the list (KIP-467).
+// RecordsError lists up to MaxRecordErrors records that violate a rule. It unwraps to ErrInvalidRecord or ErrTimestamp.
+// Responses to Produce v8 and later include the list (KIP-467).
 type RecordsError struct {
-	Kind    error // ErrTimestamp if one of them has such a time, as in Kafka
+	Kind    error // ErrTimestamp if any record has an invalid timestamp, as in Kafka
 	Records []RecordError
 }
 
@@ -64,9 +64,9 @@ func (e *RecordsError) Error() string {
 // Unwrap gives the kind.
 func (e *RecordsError) Unwrap() error { return e.Kind }
 
-// CheckRecords looks at each record: structure, consecutive offset deltas, times, keys (Kafka: LogValidator). What is
-// compressed is expanded as a stream, so it costs little memory, whatever it expands to. A record without a time, -1, is
-// accepted. The batch must have passed CheckBatch.
+// CheckRecords validates each record: structure, consecutive offset deltas, timestamps and keys (Kafka: LogValidator).
+// Compressed data is streamed, so memory use is small for any decompressed size. A timestamp of -1 (none) is accepted.
+// The batch must have passed CheckBatch.
 //
 // Errors: *RecordsError, ErrInvalidRecord, ErrExpansion.
 func (b Batch) CheckRecords(r RecordRules) (Checked, error) { return b.checkRecords(r, wholeBytes) }
@@ -76,7 +76,7 @@ func (b Batch) checkRecords(r RecordRules, whole int) (Checked, error) {
 		return Checked{}, err
 	}
 	l := r.Limits.orDefaults()
-	defer b.admit()() // to the end: the buffer is only needed while a processor works on it
+	defer b.admit()() // held until return, so that only running checks hold buffers
 	s, err := b.openStream(l, whole)
 	defer s.close()
 	if err != nil {
@@ -99,14 +99,14 @@ func (b Batch) checkRecords(r RecordRules, whole int) (Checked, error) {
 		bad.judge(&r, &record, c.index)
 	}
 	if len(bad.Records) > 0 {
-		refused := bad // else every batch would cost the memory of one that is refused
+		refused := bad // copy, so that bad does not escape to the heap for valid batches
 		return Checked{}, &refused
 	}
 	checked.ExpandedBytes = int(s.pos)
 	return checked, nil
 }
 
-// look takes note of one record.
+// observe adds one record to the summary.
 func (c *Checked) look(r *scanned) {
 	c.MaxTimestamp = max(c.MaxTimestamp, r.timestamp)
 	c.SystemNames = c.SystemNames || r.systemName
@@ -115,11 +115,11 @@ func (c *Checked) look(r *scanned) {
 	}
 }
 
-// judge adds a record that breaks a topic's rule to the list.
+// check adds a record to the list if it violates a topic's rule.
 func (e *RecordsError) judge(r *RecordRules, record *scanned, index int) {
 	switch earliest, latest := r.timeRange(); {
 	case r.RequireKeys && record.nullKey:
-		e.add(ErrInvalidRecord, index, "required message key is missing: the topic is compacted, it keeps the newest record of each key")
+		e.add(ErrInvalidRecord, index, "required message key is missing: the topic is compacted and retains the newest record of each key")
 	case record.timestamp != -1 && (record.timestamp < earliest || record.timestamp > latest):
 		e.add(ErrTimestamp, index, fmt.Sprintf("timestamp %d is out of range at %d", record.timestamp, r.Now))
 	}

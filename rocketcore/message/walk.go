@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// admit waits for a place in expanding, if the batch needs one, and returns how to leave it.
+// admit acquires a slot in expanding if the batch is compressed, and returns the function that releases it.
 func (b Batch) admit() (leave func()) {
 	if b.Codec() == CodecNone {
 		return func() {}
@@ -16,8 +16,8 @@ func (b Batch) admit() (leave func()) {
 	return func() { <-expanding }
 }
 
-// plain returns the records of a batch as bytes, and the pooled buffer that holds them if they had to be decompressed. The
-// caller was admitted.
+// plain returns the uncompressed records of a batch, and the pooled buffer that holds them if they were decompressed.
+// The caller must have called admit.
 func (b Batch) plain(l Limits) ([]byte, *[]byte, error) {
 	if b.Codec() == CodecNone {
 		return b[BatchHeaderBytes:], nil, nil
@@ -38,12 +38,12 @@ func (b Batch) plain(l Limits) ([]byte, *[]byte, error) {
 // needHeader guards the accessors against bytes that never passed CheckBatch.
 func (b Batch) needHeader() error {
 	if len(b) < BatchHeaderBytes {
-		return fmt.Errorf("%w: %d bytes, a header has %d", ErrCorrupt, len(b), BatchHeaderBytes)
+		return fmt.Errorf("%w: %d bytes, less than the header's %d", ErrCorrupt, len(b), BatchHeaderBytes)
 	}
 	return nil
 }
 
-// walk cuts records off the expanded bytes of a batch, one after another.
+// walk parses records sequentially from the decompressed bytes of a batch.
 type walk struct {
 	rest      []byte
 	count     int // records still to come
@@ -78,9 +78,9 @@ type rawRecord struct {
 	headers     []byte
 }
 
-// next decodes the next record. It checks that offset deltas rise and stay within the header's, that each record uses its
-// length to the last byte, that the header count fits the bytes, and that nothing is left after the last record; header
-// contents are checked by whoever walks them.
+// next decodes the next record. It checks that offset deltas increase and stay within the batch header's range, that
+// each record has exactly its declared length, that the header count fits the bytes, and that no bytes follow the last
+// record. headerWalk checks the content of headers.
 func (w *walk) next(r *rawRecord) (bool, error) {
 	if w.count <= 0 {
 		if len(w.rest) > 0 || w.count < 0 {
@@ -120,7 +120,7 @@ func (w *walk) next(r *rawRecord) (bool, error) {
 	return true, nil
 }
 
-// skip passes over the next record by its length alone.
+// skip skips the next record, reading only its length.
 func (w *walk) skip() error {
 	c := cursor{rest: w.rest}
 	size := c.varint()
@@ -144,7 +144,8 @@ func (r *rawRecord) headerWalk() headerWalk {
 	return headerWalk{left: r.headerCount, c: cursor{rest: r.headers}}
 }
 
-// next decodes the next header; false at the end, or with err set when the bytes are not the headers that were counted.
+// next decodes the next header. It returns false at the end, or with err set if the bytes do not match the header
+// count.
 func (h *headerWalk) next() bool {
 	if h.left == 0 {
 		if len(h.c.rest) > 0 {
@@ -162,7 +163,7 @@ func (h *headerWalk) next() bool {
 	return true
 }
 
-// cursor reads the fields of a record; after the first that does not fit it is failed and yields zeros.
+// cursor reads the fields of a record. After the first error it sets failed and returns zeros.
 type cursor struct {
 	rest   []byte
 	failed bool
