@@ -13,33 +13,35 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Stub is what is known of a batch before it is read.
+// Stub is the metadata of a batch that is available before it is read.
 type Stub struct {
 	Base    int64
 	Records int
 }
 
-// Source shows the batches of a queue in order of offsets, the same ones each time, or fails. What it shows is valid within visit alone. It asks
-// want about each batch before it reads it, and leaves out what want declines; it may ask about a few batches ahead. Nil wants all. A batch of
-// which nothing may stay, whatever is in it, is shown without its bytes.
+// Source visits the batches of a queue in offset order. It yields the same batches on every call, or fails. A batch is
+// valid only during visit. Source calls want for each batch before reading it, possibly a few batches ahead, and skips
+// the batch if want returns false. A nil want selects all batches. A batch that must be dropped regardless of its
+// content is visited without its bytes.
 type Source func(want func(Stub) bool, visit func(*compacted.Batch) error) error
 
-// Options say how a queue is compacted.
+// Options configures the compaction of a queue.
 type Options struct {
-	// From is the first offset that the queue keeps: records before it go, wherever their batches begin.
+	// From is the queue's start offset. Earlier records are dropped, even inside a retained batch.
 	From int64
-	// Now is the log's time, in ms, and DeleteRetention how long tombstones stay that are read for the first time, in ms.
+	// Now is the log time in ms. DeleteRetention is how long tombstones are retained after their first compaction, in
+	// ms.
 	Now, DeleteRetention int64
-	// Memory bounds what is known of keys at a time, in bytes.
+	// Memory limits the key table, in bytes.
 	Memory int64
-	// FS and Temporary are where the keys go that find no room there: a file that is removed by Round.Close.
+	// FS and Temporary name the spill file for keys that do not fit in memory. Round.Close removes it.
 	FS        vfs.FS
 	Temporary string
-	// Pay is called now and then for the bytes that were read and written, and may wait: so others come first, and I/O is limited. May be nil.
+	// Pay is called periodically with the bytes read and written, and may block to throttle compaction. It may be nil.
 	Pay func(ctx context.Context, bytes int) error
 }
 
-// Counts are what a round read, or wrote.
+// Counts is the amount of data that a round read or wrote.
 type Counts struct{ Batches, Records, Bytes int64 }
 
 func (c *Counts) add(b *compacted.Batch) {
@@ -48,45 +50,45 @@ func (c *Counts) add(b *compacted.Batch) {
 	c.Bytes += int64(len(b.Append))
 }
 
-// Round is one compaction of a queue. It is for one goroutine.
+// Round is one compaction of a queue. It is not safe for concurrent use.
 type Round struct {
-	// Read is what there was, Kept what Copy left of it.
+	// Read counts the input, and Kept counts the output of Copy.
 	Read, Kept Counts
 
 	ctx        context.Context
 	options    Options
 	newest     newest
-	hashed     []version // records of the batch that is read
-	marks      []uint64  // what was seen after each markedBatches
-	seen       uint64    // a checksum of the batches that were read so far
+	hashed     []version // records of the current batch
+	marks      []uint64  // value of seen after every markedBatches batches
+	seen       uint64    // checksum of the batches read so far
 	batches    int
-	unpaid     int                  // bytes
-	attributes []message.Attributes // beside the records of the batch that is read
+	unpaid     int                  // bytes not yet passed to Pay
+	attributes []message.Attributes // of the current batch's records
 
-	// Of Copy alone.
+	// Used only by Copy.
 	next   uint32 // ordinal of the next batch
-	failed error  // why no batch is wanted any more
-	plans  []plan // for the batches that are wanted and were not read yet
-	newer  []bool // which of their records are the newest of their keys
-	kept   []bool // which records stay of the batch that is read, by offset delta
+	failed error  // once set, want rejects all batches
+	plans  []plan // for wanted batches that are not read yet
+	newer  []bool // for each of their records: is it the newest of its key
+	kept   []bool // retained records of the current batch, by offset delta
 
-	committed map[int64]bool // producers of whose transactions a record stays and the end was not read yet
+	committed map[int64]bool // producers with a retained transactional record whose marker is not read yet
 }
 
-// plan is what is known of a batch when Copy reads it.
+// plan is the first pass's result for a batch that Copy reads.
 type plan struct {
 	look   bool // see Round.learn
-	newest int  // how many of its records are
-	from   int  // their place in Round.newer
+	newest int  // number of records that are the newest of their key
+	from   int  // their start index in Round.newer
 }
 
-// markedBatches is after how many batches Copy makes sure that it reads what Scan read.
+// markedBatches is the interval, in batches, at which Copy verifies that it reads the same batches as Scan.
 const markedBatches = 1024
 
-// ErrChanged says that the source showed other batches the second time.
-var ErrChanged = errors.New("a queue changed while it was compacted")
+// ErrChanged means that the source yielded different batches in the second pass.
+var ErrChanged = errors.New("the queue changed during compaction")
 
-// Scan reads a queue and learns which of its records are the newest of their keys.
+// Scan reads a queue and determines which records are the newest of their keys.
 func Scan(ctx context.Context, source Source, o Options) (*Round, error) {
 	r := &Round{ctx: ctx, options: o}
 	hasher, err := newHasher()
@@ -119,11 +121,12 @@ func Scan(ctx context.Context, source Source, o Options) (*Round, error) {
 
 func stubOf(b *compacted.Batch) Stub { return Stub{b.Base, b.Records} }
 
-// keptVersions bounds what stays allocated for the next batch.
+// keptVersions limits the capacity that is kept for the next batch.
 const keptVersions = 64 << 10
 
-// learn reads the keys of a batch. A batch has an ordinal of its own before those of its records. It counts as a newest version, too, if the
-// records' ordinals don't tell all: some are tombstones, it ends a transaction, or nobody can read it, so that it stays as it is.
+// learn reads the keys of a batch. The batch has its own ordinal, before those of its records. That ordinal is also
+// marked as newest if Copy must inspect the batch: it has tombstones, ends a transaction, or is undecodable and
+// therefore retained unchanged.
 func (r *Round) learn(h *hasher, b *compacted.Batch) error {
 	first, err := r.newest.number(1 + b.Records)
 	if err != nil || b.Append == nil {
@@ -162,7 +165,7 @@ func (r *Round) learn(h *hasher, b *compacted.Batch) error {
 	return err
 }
 
-// open reads what is stored of a batch.
+// open decodes a batch's append command and attributes.
 func (r *Round) open(b *compacted.Batch) (state.Append, error) {
 	a, err := state.ReadAppend(b.Append)
 	if err != nil {
@@ -176,7 +179,8 @@ func (r *Round) open(b *compacted.Batch) (state.Append, error) {
 	return a, nil
 }
 
-// unreadable says that nobody will ever see the records of a batch. It stays as it is, and hides no other record.
+// unreadable reports whether err means that a batch can never be decoded. Such a batch is retained unchanged and
+// supersedes no other record.
 func unreadable(err error) bool {
 	return errors.Is(err, message.ErrInvalidRecord) || errors.Is(err, message.ErrExpansion)
 }
@@ -184,7 +188,7 @@ func unreadable(err error) bool {
 // Close removes the temporary file.
 func (r *Round) Close() error { return r.newest.spill.close() }
 
-// payBytes is for how much it is paid at a time: most batches are small.
+// payBytes is the minimum amount passed to Pay, because most batches are small.
 const payBytes = 64 << 10
 
 func (r *Round) pay(bytes int) error {
@@ -198,7 +202,7 @@ func (r *Round) pay(bytes int) error {
 	return r.options.Pay(r.ctx, bytes)
 }
 
-// mark takes note of the next batch, and makes sure now and then that Copy is shown what Scan was.
+// mark adds the next batch to the checksum, and periodically verifies that Copy sees the same batches as Scan.
 func (r *Round) mark(s Stub) error {
 	if r.batches%markedBatches == 0 {
 		if n := r.batches / markedBatches; r.next == 0 {
@@ -215,10 +219,11 @@ func (r *Round) mark(s Stub) error {
 	return nil
 }
 
-// checksumPrime is that of FNV-1a.
+// checksumPrime is the FNV-1a prime.
 const checksumPrime = 1099511628211
 
-// Copy reads the queue again, but for batches of which nothing is left, and adds what is, in order. A batch is valid within add alone.
+// Copy reads the queue again, skipping batches without retained records, and passes the retained data to add in order.
+// A batch is valid only during add.
 func (r *Round) Copy(source Source, add func(*compacted.Batch) error) error {
 	read := 0
 	err := source(r.want, func(b *compacted.Batch) error {
@@ -245,12 +250,12 @@ func (r *Round) Copy(source Source, add func(*compacted.Batch) error) error {
 		err = ErrChanged
 	}
 	if err != nil {
-		return fmt.Errorf("copy what is kept: %w", err)
+		return fmt.Errorf("copy retained records: %w", err)
 	}
 	return nil
 }
 
-// want says whether something may be left of a batch, and plans what to do with it.
+// want reports whether a batch may have retained records, and queues a plan for it.
 func (r *Round) want(s Stub) bool {
 	if r.failed == nil {
 		r.failed = r.mark(s)
@@ -276,7 +281,8 @@ func (r *Round) want(s Stub) bool {
 	return true
 }
 
-// reduce takes from a batch what is not to stay. Nil: nothing is left of it. The end of a transaction stays as long as one of its records.
+// reduce removes the records of a batch that are not retained, and returns nil if none remain. A transaction marker is
+// retained as long as one of the transaction's records is.
 func (r *Round) reduce(b *compacted.Batch, p plan) (*compacted.Batch, error) {
 	a, err := r.open(b)
 	if err != nil {
@@ -325,7 +331,7 @@ func (r *Round) reduceRecords(b *compacted.Batch, a *state.Append, p plan) (*com
 	if left.Count() == a.Batch.Count() {
 		return &out, nil
 	}
-	if !a.LogAppendTime && b.Due == 0 && b.Prepared == 0 { // else the time is not that of the records
+	if !a.LogAppendTime && b.Due == 0 && b.Prepared == 0 { // otherwise MaxTime is not a record timestamp
 		out.MaxTime = left.MaxTimestamp()
 	}
 	a.Batch = left
@@ -336,7 +342,7 @@ func (r *Round) reduceRecords(b *compacted.Batch, a *state.Append, p plan) (*com
 	return &out, nil
 }
 
-// horizon is until when a tombstone stays that is read for the first time.
+// horizon returns the expiry time of a tombstone that is compacted for the first time.
 func (r *Round) horizon() int64 {
 	if r.options.DeleteRetention > math.MaxInt64-r.options.Now {
 		return math.MaxInt64
@@ -344,12 +350,12 @@ func (r *Round) horizon() int64 {
 	return max(r.options.Now+r.options.DeleteRetention, 1)
 }
 
-// judge decides about the records of one batch that are the newest of their keys.
+// recordFilter selects among the records of one batch that are the newest of their keys.
 type judge struct {
 	round      *Round
 	batch      *compacted.Batch
-	expired    bool // its tombstones have stayed long enough
-	tombstones bool // some stay
+	expired    bool // the batch's tombstones have expired
+	tombstones bool // some tombstones are retained
 }
 
 func (j *judge) keep(k message.Keyed) bool {

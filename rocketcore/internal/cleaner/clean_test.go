@@ -15,8 +15,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// script makes a queue of lines: each is a batch of records "key=value" between blanks. "key-" is a tombstone, "=value" has no key; "^"
-// before a line makes it a RocketMQ batch.
+// script builds a queue from lines. Each line is a batch of space-separated records "key=value". "key-" is a tombstone,
+// "=value" has no key, and a leading "^" marks a RocketMQ batch.
 func script(lines ...string) (queue []*compacted.Batch) {
 	offset := int64(0)
 	for i, line := range lines {
@@ -55,7 +55,7 @@ func batchOf(offset, index int64, records []message.Record, attributes []message
 	}
 }
 
-// show is the reverse of script: what is left, each record behind its offset, and until when its tombstones stay.
+// show is the inverse of script. It formats each remaining record with its offset, and the expiry time of tombstones.
 func show(t *testing.T, queue []*compacted.Batch) string {
 	var lines []string
 	for _, b := range queue {
@@ -92,7 +92,7 @@ func show(t *testing.T, queue []*compacted.Batch) string {
 	return strings.Join(lines, "; ")
 }
 
-// sourceOf shows a queue. It asks about several batches before it shows those that are wanted, and more and more of them.
+// sourceOf returns a Source for a queue. It calls want for an increasing number of batches ahead of visiting them.
 func sourceOf(queue []*compacted.Batch) Source {
 	return func(want func(Stub) bool, visit func(*compacted.Batch) error) error {
 		rest := queue
@@ -166,7 +166,7 @@ func TestClean(t *testing.T) {
 	}
 }
 
-// A tombstone stays until its horizon, which later rounds don't move.
+// A tombstone is retained until its horizon, which later rounds do not change.
 func TestTombstones(t *testing.T) {
 	o := options()
 	left, _ := clean(t, script("a=1 b=1", "a- c-", "c=2"), o)
@@ -193,7 +193,7 @@ func TestTombstones(t *testing.T) {
 	}
 }
 
-// The greatest time is that of what is left, unless it was never that of the records.
+// MaxTime is recomputed from the remaining records, unless it was not a record timestamp.
 func TestTimes(t *testing.T) {
 	newer := message.Record{Timestamp: 9000, Key: []byte("a"), Value: []byte("1")}
 	older := message.Record{Timestamp: 5000, Key: []byte("b"), Value: []byte("1")}
@@ -215,7 +215,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// Records before the queue's start go, though their batch begins there.
+// Records before the queue's start are dropped, even inside a retained batch.
 func TestFrom(t *testing.T) {
 	o := options()
 	o.From = 1
@@ -224,7 +224,7 @@ func TestFrom(t *testing.T) {
 	}
 }
 
-// What nobody can read stays, and hides nothing.
+// An undecodable batch is retained and supersedes no record.
 func TestUnreadable(t *testing.T) {
 	queue := script("a=1", "a=2 b=2", "c=1")
 	a, err := state.ReadAppend(queue[1].Append)
@@ -239,7 +239,7 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
-// What was aborted hides nothing, and nobody reads it again.
+// An aborted batch supersedes no record and is dropped.
 func TestAborted(t *testing.T) {
 	queue := script("a=1", "a=2 b=1", "c=1")
 	queue[1].Append = nil
@@ -248,7 +248,7 @@ func TestAborted(t *testing.T) {
 	}
 }
 
-// The end of a transaction stays as long as a record of it.
+// A transaction marker is retained as long as a record of the transaction is.
 func TestTransactions(t *testing.T) {
 	producer := func(b *compacted.Batch, id int64, control bool) {
 		a, err := state.ReadAppend(b.Append)
@@ -279,7 +279,7 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// A history is a queue and, for each offset, what is in it.
+// history is a queue and the key at each of its offsets.
 type history struct {
 	queue   []*compacted.Batch
 	records []versionOf
@@ -312,7 +312,7 @@ func randomHistory(rng *rand.Rand, records, keys int) (h history) {
 	return h
 }
 
-// newest is the same question asked of a plain map.
+// newest computes the expected offsets with a plain map.
 func (h *history) newest() (offsets []int64) {
 	last := map[string]int{}
 	for i, v := range h.records {
@@ -343,14 +343,14 @@ func offsetsOf(t *testing.T, queue []*compacted.Batch) (offsets []int64) {
 	return offsets
 }
 
-// Histories of any size, with memory for a few of their keys or for all, are left with what a map says, and a second round changes nothing.
+// For histories of any size and any memory limit, the result matches a map, and a second round changes nothing.
 func TestAgainstMap(t *testing.T) {
 	spilled := 0
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		h := randomHistory(rng, rng.IntN(1+[]int{50, 5000, 20_000}[seed%3]), 1+rng.IntN([]int{10, 3000, 20_000}[seed%3]))
 		o := options()
-		o.Memory = int64(1024 << rng.IntN(10)) // the least is a table of the smallest size, and bits for a part of the records
+		o.Memory = int64(1024 << rng.IntN(10)) // the minimum is the smallest table and a partial bitmap
 		fs := vfs.NewFault(seed)
 		o.FS = fs
 		left, r := clean(t, h.queue, o)
@@ -373,7 +373,7 @@ func TestAgainstMap(t *testing.T) {
 	}
 }
 
-// Whatever fails, and whenever the round is cancelled, there is an error and no file, never a wrong answer.
+// Any failure or cancellation returns an error and leaves no file; it never produces a wrong result.
 func TestFailures(t *testing.T) {
 	h := randomHistory(rand.New(rand.NewPCG(1, 1)), 10_000, 8000)
 	want := h.newest()
@@ -451,7 +451,7 @@ func attempt(ctx context.Context, queue []*compacted.Batch, o Options, left *[]*
 	return errors.Join(err, r.Close())
 }
 
-// Nothing is decided by what was read of another queue.
+// A queue that changes between the passes is detected.
 func TestChanged(t *testing.T) {
 	h := randomHistory(rand.New(rand.NewPCG(2, 1)), 60_000, 5000)
 	before := h.queue

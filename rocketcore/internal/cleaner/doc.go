@@ -1,9 +1,10 @@
-// Package cleaner decides which records of a compacted queue stay, and copies them: the newest of each key, and tombstones for a while.
+// Package cleaner selects and copies the records that compaction retains: the newest record of each key, and tombstones
+// for a limited time.
 //
-// It reads the queue twice. The first time it learns the keys: a table knows the newest version of each by a hash. A full table is
-// written to a temporary file, in order of hashes, and a new one begins; in the end the tables are merged, one range of hashes after another.
-// What comes out is one bit for each record that was read, and the second reading copies by it. Memory is bounded, whatever the queue
-// holds.
+// It reads the queue twice. The first pass builds a hash table of the newest version of each key. A full table is
+// spilled to a temporary file in hash order, and a new table is started; at the end, the tables are merged one hash
+// range at a time. The result is one bit per record, by which the second pass copies. Memory use is bounded for any
+// queue.
 //
-// The package knows no files of queues, no log and no clock: the engine gives it batches, and takes what is left of them.
+// The package does not access queue files, the log or a clock: the engine supplies batches and stores the output.
 package cleaner

@@ -8,23 +8,24 @@ import (
 	"fmt"
 )
 
-// hasher makes 96 bits of a key. Two keys with the same hash would be taken for one, and a record lost, so nobody may be able to make
-// such keys: it is a message authentication code (CBC-MAC over AES, behind the key's length), with a secret of its own for each round.
+// hasher computes a 96-bit hash of a key. A collision would lose a record, so clients must not be able to construct
+// one. The hash is therefore a message authentication code (CBC-MAC with AES over the length-prefixed key), with a new
+// secret for each round.
 type hasher struct {
 	cipher cipher.Block
-	state  [aes.BlockSize]byte // here, since what is given to an interface lies on the heap
+	state  [aes.BlockSize]byte // a field, because a local passed to an interface would escape to the heap
 }
 
 func newHasher() (*hasher, error) {
 	var secret [aes.BlockSize]byte
 	if _, err := rand.Read(secret[:]); err != nil {
-		return nil, fmt.Errorf("make a secret: %w", err)
+		return nil, fmt.Errorf("generate hash secret: %w", err)
 	}
 	c, err := aes.NewCipher(secret[:])
 	return &hasher{cipher: c}, err
 }
 
-// lengthBytes is what the length takes of the first block.
+// lengthBytes is the size of the length prefix in the first block.
 const lengthBytes = 4
 
 func (h *hasher) sum(key []byte) (high uint64, low uint32) {
@@ -46,7 +47,7 @@ func (h *hasher) sum(key []byte) (high uint64, low uint32) {
 // noKey is a length that no key has.
 const noKey = 1<<32 - 1
 
-// own makes the bits of a key that nothing else has.
+// own returns a hash for a batch's ordinal that differs from the hash of any key.
 func (h *hasher) own(ordinal uint32) (high uint64, low uint32) {
 	h.state = [aes.BlockSize]byte{}
 	binary.LittleEndian.PutUint32(h.state[:], noKey)

@@ -5,25 +5,25 @@ import (
 	"math"
 )
 
-// newest knows of every record that was read whether it is the newest of its key. Records are asked for in the order in which they were
-// read, so that the answers, one bit for each, need to be there for a part of them at a time.
+// newest records whether each scanned record is the newest of its key. Records are queried in scan order, so only a
+// window of the result bitmap needs to be in memory.
 type newest struct {
 	table *table
 	spill spill
-	pay   func(bytes int) error // for what the temporary file takes of the disk's time
+	pay   func(bytes int) error // accounts for the I/O of the spill file
 	read  uint32                // records so far
 
 	bits  []uint64
-	most  int    // of bits
-	first uint32 // ordinal of the first record that bits are about; 0: of none
+	most  int    // maximum length of bits
+	first uint32 // ordinal of the first record in bits; 0 if bits is not loaded
 }
 
-// maxRecords bounds a round: an ordinal has 32 bits.
+// maxRecords limits a round, because an ordinal has 32 bits.
 const maxRecords = math.MaxUint32 - 1
 
-var errTooMany = errors.New("a queue has more records than can be compacted at once")
+var errTooMany = errors.New("the queue has too many records to compact in one round")
 
-// number gives ordinals to the next records, and returns the first of them.
+// number assigns ordinals to the next records and returns the first one.
 func (n *newest) number(records int) (first uint32, err error) {
 	if int64(n.read)+int64(records) > maxRecords {
 		return 0, errTooMany
@@ -33,7 +33,7 @@ func (n *newest) number(records int) (first uint32, err error) {
 	return first, nil
 }
 
-// add takes records that have a key. One that has none is never the newest.
+// add adds records that have a key. A record without a key is never the newest.
 func (n *newest) add(versions []version) error {
 	for ; len(versions) > 0; versions = versions[min(prefetched, len(versions)):] {
 		now := versions[:min(prefetched, len(versions))]
@@ -51,10 +51,10 @@ func (n *newest) add(versions []version) error {
 	return nil
 }
 
-// prefetched is how many versions are added together: their places fit into the nearest cache.
+// prefetched is the number of versions added together. Their slots fit into the L1 cache.
 const prefetched = 128
 
-// flush writes the table away.
+// flush spills the table to the temporary file.
 func (n *newest) flush() error {
 	if err := n.spill.add(n.table.sorted(), n.pay); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (n *newest) flush() error {
 	return nil
 }
 
-// done ends the adding.
+// done completes the first pass.
 func (n *newest) done() error {
 	if len(n.spill.runs) > 0 {
 		return n.flush()
@@ -71,8 +71,8 @@ func (n *newest) done() error {
 	return nil
 }
 
-// of says whether a batch, whose ordinal is first, counts as the newest of its key, and adds the same of each of its records to out. Ordinals
-// rise from call to call.
+// of reports whether the batch with ordinal first is marked as newest, and appends the same for each of its records to
+// out. Ordinals must increase from call to call.
 func (n *newest) of(first uint32, records int, out []bool) (batch bool, _ []bool, err error) {
 	if int64(first)+int64(records) > int64(n.read) {
 		return false, out, ErrChanged
@@ -100,7 +100,7 @@ func (n *newest) is(ordinal uint32) (bool, error) {
 	return n.bits[at/64]&(1<<(at%64)) != 0, nil
 }
 
-// look learns about the records from one on.
+// loadWindow computes the bitmap for the records starting at first.
 func (n *newest) look(first uint32) error {
 	words := min((int(n.read-first)+64)/64, n.most)
 	if n.first = first; len(n.bits) != words {
@@ -112,7 +112,7 @@ func (n *newest) look(first uint32) error {
 		n.mark()
 		return nil
 	}
-	for ranges := n.table.ranges; ; ranges *= 2 { // what was marked before a range was too large is right all the same
+	for ranges := n.table.ranges; ; ranges *= 2 { // bits set before a range overflowed remain correct
 		ok, err := n.merge(ranges)
 		if err != nil || ok {
 			return err
@@ -120,7 +120,7 @@ func (n *newest) look(first uint32) error {
 	}
 }
 
-// mark sets the bits of what the table has.
+// mark sets the bits of the versions in the table.
 func (n *newest) mark() {
 	for i := range n.table.places {
 		at := int64(n.table.places[i].ordinal) - int64(n.first)

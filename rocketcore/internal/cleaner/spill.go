@@ -9,16 +9,17 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Full tables wait in a temporary file, each as a run of pages: a CRC-32C, the number of versions, and the versions, in order of hashes.
+// Full tables are spilled to a temporary file, each as a run of pages. A page holds a CRC-32C, the number of versions,
+// and the versions in hash order.
 const (
 	pageBytes     = 16 << 10
 	pageHead      = 8
 	pageVersions  = (pageBytes - pageHead) / versionBytes
-	bufferedPages = 16 // that are written at once
+	bufferedPages = 16 // pages per write
 )
 
-// errSpilled says that the disk did not give back what it had got. Nothing may be decided by it.
-var errSpilled = errors.New("a temporary file of the cleaner is corrupt")
+// errSpilled means that the spill file failed its checksum, so its content must not be used.
+var errSpilled = errors.New("the compaction spill file is corrupt")
 
 // spill is the temporary file.
 type spill struct {
@@ -30,14 +31,14 @@ type spill struct {
 	page []byte
 }
 
-// run is one table. While tables are merged it is read from its front to its end.
+// run is one spilled table. The merge reads it sequentially.
 type run struct {
 	begin, end int64
 	at         int64 // the page that is read next
 	skip       int   // versions of that page that were read
 }
 
-// add writes a table, and counts what it writes.
+// add writes a table and accounts for the I/O.
 func (s *spill) add(versions []version, pay func(int) error) error {
 	if s.file == nil {
 		file, err := s.fs.Create(s.name)
@@ -83,14 +84,15 @@ func appendPage(buf []byte, versions []version) []byte {
 	return buf
 }
 
-// rewind begins all runs anew.
+// rewind resets all runs to their beginning.
 func (s *spill) rewind() {
 	for i := range s.runs {
 		s.runs[i].at, s.runs[i].skip = s.runs[i].begin, 0
 	}
 }
 
-// read shows what a run has on from where it was read to, until take returns false. What take declined comes first the next time.
+// read passes a run's versions to take, from the current position, until take returns false. The next call starts with
+// the declined version.
 func (s *spill) read(r *run, pay func(int) error, take func(version) bool) error {
 	for ; r.at < r.end; r.at, r.skip = r.at+pageBytes, 0 {
 		if _, err := s.file.ReadAt(s.page, r.at); err != nil {

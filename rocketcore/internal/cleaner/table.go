@@ -2,42 +2,43 @@ package cleaner
 
 import "math/bits"
 
-// version is the newest record of a key, as far as a table knows.
+// version is the newest record of a key within one table.
 type version struct {
 	high    uint64 // of the key's hash
 	low     uint32
-	ordinal uint32 // of the record among all that were read, from 1; 0: the place is free
+	ordinal uint32 // among all scanned records, from 1; 0 marks a free slot
 }
 
 const (
 	versionBytes = 16
-	// smallestTable is how many places a table begins with: most queues are small.
+	// smallestTable is the initial number of slots, because most queues are small.
 	smallestTable = 1 << 10
-	// tableSlack is for what is pushed beyond the last place: nothing wraps around, so a table is nearly sorted as it lies.
+	// tableSlack is the number of overflow slots at the end. Probing does not wrap around, so the table stays nearly
+	// sorted.
 	tableSlack = 1 << 8
 )
 
-// table finds versions by hash, by open addressing. A hash's place follows from its order among all hashes, or, while tables are
-// merged, among those of a range.
+// table is an open-addressing hash table of versions. Slots are ordered by hash, over all hashes or, during a merge,
+// over one range.
 type table struct {
 	places []version
 	used   int
-	most   int // places that it may have, less the slack
+	most   int // maximum number of slots, excluding the slack
 	ranges uint64
 	read   uint32 // see prefetch
 }
 
-// newTable has room for about as many bytes. It takes them when it needs them.
+// newTable returns a table that grows on demand to about memory bytes.
 func newTable(memory int64) *table {
 	t := &table{most: int(max(memory/versionBytes-tableSlack, smallestTable)), ranges: 1}
 	t.places = make([]version, min(smallestTable, t.most)+tableSlack)
 	return t
 }
 
-// rangeOf is the number of the range in which a hash lies, and the hash's place within it, as a fraction of 1<<64.
+// rangeOf returns the number of the range that holds a hash, and the hash's position in it as a fraction of 1<<64.
 func rangeOf(high, ranges uint64) (number, within uint64) { return bits.Mul64(high, ranges) }
 
-// put notes the version of a key, unless a newer one is known. It returns false if there is no room.
+// put records the version of a key, unless a newer one exists. It returns false if the table is full.
 func (t *table) put(v version) bool {
 	for {
 		if t.insert(v) {
@@ -49,13 +50,13 @@ func (t *table) put(v version) bool {
 	}
 }
 
-// prefetch brings the places of versions into the processor's caches, all at a time: one after another, each would be waited for.
+// prefetch loads the slots of versions into the CPU cache together, so that the cache misses overlap.
 func (t *table) prefetch(versions []version) {
 	size, read := len(t.places)-tableSlack, uint32(0)
 	for i := range versions {
 		read |= t.places[t.home(versions[i].high, size)].ordinal
 	}
-	t.read = read // else the compiler would leave it out
+	t.read = read // keeps the compiler from removing the loads
 }
 
 func (t *table) insert(v version) bool {
@@ -78,7 +79,7 @@ func (t *table) insert(v version) bool {
 	return false
 }
 
-// replace is insert for a table that takes no further key.
+// replace is insert for a full table: it only updates existing keys.
 func (t *table) replace(v version) bool {
 	for i := t.home(v.high, len(t.places)-tableSlack); i < len(t.places) && t.places[i].ordinal != 0; i++ {
 		if p := &t.places[i]; p.high == v.high && p.low == v.low {
@@ -112,13 +113,13 @@ func (t *table) grow() bool {
 	return true
 }
 
-// reset empties the table. It is then for hashes of one of so many ranges.
+// reset empties the table and prepares it for one of the given number of hash ranges.
 func (t *table) reset(ranges uint64) {
 	clear(t.places)
 	t.used, t.ranges = 0, ranges
 }
 
-// sorted moves the versions to the front, in order of hashes; reset has to follow.
+// sorted moves the versions to the front in hash order. The caller must then call reset.
 func (t *table) sorted() []version {
 	out := t.places[:0]
 	for _, v := range t.places {
@@ -126,7 +127,7 @@ func (t *table) sorted() []version {
 			continue
 		}
 		out = append(out, v)
-		// Few lie far from their place, so this takes few steps.
+		// Few versions are far from their ideal slot, so insertion sort is fast.
 		for i := len(out) - 1; i > 0 && out[i-1].high > v.high; i-- {
 			out[i], out[i-1] = out[i-1], v
 		}

@@ -28,7 +28,7 @@ func open(fs vfs.FS, o Options) (*Set, error) {
 	return Open(dir, o)
 }
 
-// history makes the batches of a queue as they were stored, from an offset on.
+// history generates the original batches of a queue, starting at an offset.
 func history(r *rand.Rand, base int64, n, size int) (all []Batch) {
 	position, time, before := message.NewPosition(uint64(10+base), 0), 1000+base, 100*base
 	for range n {
@@ -81,7 +81,7 @@ func scan(s *Set, queue uint64, from int64, most int) (got []string, err error) 
 	return got, err
 }
 
-// model is what should be there.
+// model is the expected content.
 type model map[uint64][]Batch
 
 func (m model) check(s *Set, r *rand.Rand, ends map[uint64]int64) error {
@@ -110,7 +110,7 @@ func (m model) check(s *Set, r *rand.Rand, ends map[uint64]int64) error {
 	return nil
 }
 
-// find compares the ways to find a batch with a look at all.
+// find compares each lookup method with a linear scan.
 func (m model) find(s *Set, queue uint64, all []Batch, from int64, r *rand.Rand) error {
 	ms, position := int64(0), message.Position(0)
 	if len(all) > 0 {
@@ -134,7 +134,7 @@ func (m model) find(s *Set, queue uint64, all []Batch, from int64, r *rand.Rand)
 	return nil
 }
 
-// some keeps a part of the batches between two offsets, as a cleaner does.
+// some keeps a random subset of the batches between two offsets, as compaction does.
 func some(r *rand.Rand, all []Batch, from, to int64) (left []Batch) {
 	for _, b := range all {
 		if b.End() > from && b.Base < to && r.IntN(5) > 0 {
@@ -144,7 +144,8 @@ func some(r *rand.Rand, all []Batch, from, to int64) (left []Batch) {
 	return left
 }
 
-// TestAgainstModel writes random ranges again and again, drops beginnings, and opens anew; all that is left has to be found in every way.
+// TestAgainstModel repeatedly writes random ranges, drops prefixes and reopens the set. Every lookup method must find
+// every remaining batch.
 func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -165,7 +166,7 @@ func TestAgainstModel(t *testing.T) {
 					t.Fatal(err)
 				}
 			case 1:
-				if len(all) > 0 { // the queue's beginning goes, and perhaps more of its files
+				if len(all) > 0 { // trim the queue, which may drop files
 					starts[queue] = all[r.IntN(len(all))].Base
 					if err := s.Drop(queue, starts[queue]); err != nil {
 						t.Fatal(err)
@@ -214,8 +215,8 @@ func checkFiles(fs vfs.FS, s *Set) error {
 	return nil
 }
 
-// TestPowerLoss fails every operation of two rounds of cleaning: what is there afterwards is a beginning of the new files and the rest of the old
-// ones, whole.
+// TestPowerLoss fails every file operation of two compaction rounds. The result must be a prefix of the new files
+// followed by the intact rest of the old ones.
 func TestPowerLoss(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	all := history(r, 0, 40, 2000)
@@ -226,7 +227,7 @@ func TestPowerLoss(t *testing.T) {
 			second = append(second, b)
 		}
 	}
-	// How far a round came is where it has a file's end: there the new batches stop and the old ones go on.
+	// A partial round ends at a file boundary, where the new batches stop and the old ones continue.
 	mixed := func(got []string) bool {
 		for n := range len(second) + 1 {
 			var want []string
@@ -273,7 +274,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// TestErrors lets single operations fail: what was there before stays, and the next round succeeds.
+// TestErrors fails single file operations. The old content must remain, and the next round must succeed.
 func TestErrors(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	all := history(r, 0, 30, 2000)
@@ -301,7 +302,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestDamage flips bits everywhere: nobody is shown a damaged batch, and Open or a reader says what is wrong.
+// TestCorruption flips bits everywhere. No corrupt batch may be returned, and Open or a reader must report the error.
 func TestDamage(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	all := history(r, 0, 60, 2500)
@@ -342,7 +343,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// TestOrder refuses what would make a hole, or two batches of one offset.
+// TestOrder checks that writes with gaps or overlapping offsets are rejected.
 func TestOrder(t *testing.T) {
 	s, err := open(vfs.NewMemory(), Options{})
 	if err != nil {
@@ -371,7 +372,7 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestReadersGoOn reads a queue slowly while its files are replaced, and after the set was closed.
+// TestReadDuringReplace reads a queue slowly while its files are replaced, and after the set is closed.
 func TestReadersGoOn(t *testing.T) {
 	all := history(rand.New(rand.NewPCG(2, 9)), 0, 200, 5000)
 	end := all[len(all)-1].End()
@@ -398,9 +399,9 @@ func TestReadersGoOn(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write the golden file anew")
+var update = flag.Bool("update", false, "update the golden file")
 
-// TestGolden compares a file with one of the first version, which later ones have to read.
+// TestGolden compares a file with one in the first format version, which later versions must read.
 func TestGolden(t *testing.T) {
 	batches := []Batch{
 		{Base: 3, Count: 2, Records: 1, Position: message.NewPosition(9, 4), Term: 2, Time: 1000, MaxTime: 990, Before: 55, Horizon: 5000, Append: []byte("first")},
@@ -415,7 +416,7 @@ func TestGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join("testdata", "golden", s.dir.Names()[0]) // which has the checksum in its name
+	file := filepath.Join("testdata", "golden", s.dir.Names()[0]) // the name contains the checksum
 	if *update {
 		if err := os.WriteFile(file, got, 0o644); err != nil {
 			t.Fatal(err)
@@ -427,7 +428,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// FuzzRead takes any bytes for a file's note, batches and table: reading it neither panics nor takes more memory than it has bytes.
+// FuzzRead uses arbitrary bytes as a file's note, batches and table. Reading must neither panic nor allocate more than
+// the file's size.
 func FuzzRead(f *testing.F) {
 	create := func(t testing.TB, fs vfs.FS) (*sealed.Dir, *sealed.Writer) {
 		dir, err := sealed.Open(sealed.Config{FS: fs, Dir: "files", UID: testUID})
@@ -454,12 +456,12 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, note, body, rows []byte) {
 		fs := vfs.NewMemory()
 		dir, w := create(t, fs)
-		_, _ = w.Write(body) // SealTable tells
+		_, _ = w.Write(body) // SealTable reports the error
 		c, err := w.SealTable(rowBytes, rows[:len(rows)/rowBytes*rowBytes], foldRow, note, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = Check(fs, dir.Path(c.Name), testUID, nil) // most are damaged
+		_, _ = Check(fs, dir.Path(c.Name), testUID, nil) // most inputs are corrupt
 		s, err := Open(dir, Options{})
 		if err != nil {
 			return

@@ -1,15 +1,18 @@
-// Package compacted keeps the old part of queues in files of their own, so that nothing of it is needed in the log.
+// Package compacted stores the compacted part of queues in separate files, so that the log no longer needs to retain
+// it.
 //
-// A queue's part reaches from its beginning to End; the log has what follows. Write replaces a range of it by what is left of that range,
-// in new files that count one after the other, from low offsets to high. Whoever reads meanwhile sees what was there before, or after.
+// A queue's compacted part extends from its start to End; the log holds the rest. Write replaces a range with its
+// retained records, in new files that take effect one at a time, from low offsets to high. A concurrent reader sees
+// either the old or the new content.
 //
 //	set, err := compacted.Open(log.Files(), compacted.Options{})
-//	err = set.Write(compacted.Span{Queue: 7, To: 900, Last: entry}, func(add func(*compacted.Batch) error) error { ... }, nil)
+//	err = set.Write(compacted.Span{Queue: 7, To: 900, Last: entry}, fill, nil)
 //	err = set.Scan(7, 300, func(b *compacted.Batch) (bool, error) { ... })
-//	err = set.Drop(7, 500) // the queue begins there now
+//	err = set.Drop(7, 500) // the queue's new start offset
 //
-// At start, and for each file, one block is read. A look-up reads one page of a file's table and then the batches, a scan reads in order.
-// Memory is bounded: it holds a few numbers for each range of a queue, and the tables' summaries of the files that are open.
+// Open reads one block per file. A lookup reads one page of a file's table and then the batches; a scan reads
+// sequentially. Memory is bounded: a few numbers per queue range, and the table summaries of the open files.
 //
-// It does not decide what is left of a queue, and does not look into batches. The bytes stand in docs/format/compacted.md.
+// The package neither selects the retained records nor decodes batches. The format is specified in
+// docs/format/compacted.md.
 package compacted

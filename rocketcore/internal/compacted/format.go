@@ -10,46 +10,46 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A file, as package sealed keeps it, has batches one behind the other, and a table with a row for each rowSpan of them. Its note, which is all
-// that is read at start, says which ranges of which queues it has.
+// A file, in the format of package sealed, holds consecutive batches and a table with one row per rowSpan bytes of
+// batches. Its note, the only part read at startup, lists the queue ranges in the file.
 const (
 	magic         = "DUOLOGCQ"
 	formatVersion = 1
 
-	batchBytes  = 64 // in front of a batch's append command, without what is there only sometimes
+	batchBytes  = 64 // header before a batch's append command, without optional fields
 	rowBytes    = 40
 	noteBytes   = 16 // before the extents
 	extentBytes = 104
 
-	// rowSpan is how many bytes of batches have one row in the table, at least.
+	// rowSpan is the minimum number of batch bytes per table row.
 	rowSpan = 32 << 10
 )
 
 var le = binary.LittleEndian
 
-// ErrDamaged says that a file does not hold what was written.
+// ErrCorrupt means that a file's content differs from the data written.
 var ErrDamaged = sealed.ErrDamaged
 
-// Batch is one stored batch, as far as it is left.
+// Batch is the retained part of one stored batch.
 type Batch struct {
-	Base     int64            // offset of its first record when it was stored
-	Count    int              // how many offsets it took then
-	Records  int              // how many records are left
-	Position message.Position // of the first record when it was stored
-	Term     uint64           // leadership under which it was stored
+	Base     int64            // original base offset
+	Count    int              // original number of offsets
+	Records  int              // remaining records
+	Position message.Position // original position of the first record
+	Term     uint64           // leader term when stored
 	Time     int64            // log time of its entry, ms
-	MaxTime  int64            // greatest time of the records that are left, ms
-	Before   int64            // bytes of the queue's batches before it, ever, as the shard counts them
-	Horizon  int64            // log time until which its tombstones stay; 0: it has none
-	Due      int64            // when it was due, if it was delayed, ms
-	Prepared message.Position // where it became a transactional message, if it was one
-	Append   []byte           // the append command in one piece; valid during the call that shows it
+	MaxTime  int64            // highest timestamp of the remaining records, ms
+	Before   int64            // total bytes appended to the queue before this batch
+	Horizon  int64            // log time at which its tombstones expire; 0 if it has none
+	Due      int64            // due time of a delayed batch, ms
+	Prepared message.Position // position as a transactional message, if it was one
+	Append   []byte           // the whole append command; valid only during the visit
 }
 
-// End is the offset behind the batch.
+// End returns the offset after the batch.
 func (b *Batch) End() int64 { return b.Base + int64(b.Count) }
 
-// What a batch may have behind its fixed fields, as bits above the count.
+// Flags for the optional fields after a batch's fixed fields, stored in the bits above the count.
 const (
 	countBits   = 24
 	hasHorizon  = 1 << countBits
@@ -69,7 +69,7 @@ func (b *Batch) size() int {
 	return n
 }
 
-// encode writes what stands in front of the append command. Its checksum covers both.
+// encode appends the header that precedes the append command. Its checksum covers both.
 func (b *Batch) encode(out []byte, seed uint32) []byte {
 	at := len(out)
 	flags := uint32(b.Count)
@@ -95,7 +95,7 @@ func (b *Batch) encode(out []byte, seed uint32) []byte {
 	return out
 }
 
-// measure says how many bytes stand in front of the append command, and how long that is, from a batch's fixed fields.
+// measure returns the sizes of the header and of the append command, from a batch's fixed fields.
 func measure(head []byte) (front, length int) {
 	front = batchBytes
 	for flags := le.Uint32(head[24:]) >> countBits; flags != 0; flags >>= 1 {
@@ -104,7 +104,7 @@ func measure(head []byte) (front, length int) {
 	return front, int(le.Uint32(head[4:]))
 }
 
-// decode reads a whole batch, whose length measure has told.
+// decode parses a whole batch, whose length is given by measure.
 func (b *Batch) decode(raw []byte, seed uint32) error {
 	front, _ := measure(raw)
 	flags := le.Uint32(raw[24:])
@@ -112,7 +112,7 @@ func (b *Batch) decode(raw []byte, seed uint32) error {
 		return errors.New("does not match its checksum")
 	}
 	if flags&^knownBits != 0 {
-		return errors.New("has fields that are not known")
+		return errors.New("has unknown fields")
 	}
 	v := func(at int) int64 { return int64(le.Uint64(raw[at:])) }
 	*b = Batch{
@@ -131,12 +131,13 @@ func (b *Batch) decode(raw []byte, seed uint32) error {
 	return nil
 }
 
-// row describes the batches from one on, up to the next row's: a look-up begins there. All but maxTime rise along a queue.
+// row describes the batches from its first one up to the next row; lookups start at a row. All fields except maxTime
+// increase along a queue.
 type row struct {
 	base     int64
 	position int64
-	time     int64 // of the log
-	maxTime  int64 // greatest of all the row's batches; of a page's first row in the summary, of all the page's
+	time     int64 // log time
+	maxTime  int64 // highest timestamp in the row; in the summary, in the whole page
 	at       int64 // in the file
 }
 
@@ -152,20 +153,20 @@ func getRow(b []byte) row {
 	return row{v(0), v(1), v(2), v(3), v(4)}
 }
 
-// foldRow adds a row to the summary of its page: that has the first row, with the greatest time of all.
+// foldRow adds a row to its page's summary, which is the page's first row with the page's highest timestamp.
 func foldRow(summary, one []byte) {
 	if time := int64(le.Uint64(one[24:])); time > int64(le.Uint64(summary[24:])) {
 		le.PutUint64(summary[24:], uint64(time))
 	}
 }
 
-// extent is what a file has of one queue.
+// extent describes one queue's range in a file.
 type extent struct {
 	queue                   uint64
 	from, to                int64
 	batches, records, bytes int64
 	maxTime, horizon        int64
-	position, time          int64 // behind the last record, in the log; log time of the last batch
+	position, time          int64 // log position after the last record; log time of the last batch
 	begin, end              int64 // in the file
 	firstRow, rows          uint32
 }
@@ -202,7 +203,7 @@ func getExtent(b []byte) extent {
 	}
 }
 
-// encodeNote writes what is read at start: the log time at which the file was made, and its extents.
+// encodeNote encodes the metadata that is read at startup: the file's creation time in log time, and its extents.
 func encodeNote(made int64, extents []extent) []byte {
 	b := make([]byte, noteBytes+len(extents)*extentBytes)
 	le.PutUint64(b, uint64(made))
@@ -213,21 +214,21 @@ func encodeNote(made int64, extents []extent) []byte {
 	return b
 }
 
-// decodeNote reads a note and checks that the file can have what it says.
+// decodeNote decodes a note and checks it against the file's size.
 func decodeNote(c *sealed.Content) (made int64, extents []extent, err error) {
 	b := c.Note
 	if len(b) < noteBytes || (len(b)-noteBytes)%extentBytes != 0 || c.RowBytes != rowBytes {
-		return 0, nil, c.Damaged("its note has %d bytes", len(b))
+		return 0, nil, c.Damaged("invalid metadata size of %d bytes", len(b))
 	}
 	if v := le.Uint32(b[8:]); v != formatVersion {
-		return 0, nil, c.Damaged("format version %d is not known", v)
+		return 0, nil, c.Damaged("unknown format version %d", v)
 	}
 	made, b = int64(le.Uint64(b)), b[noteBytes:]
 	for ; len(b) > 0; b = b[extentBytes:] {
 		x := getExtent(b)
 		if x.from >= x.to || x.begin < sealed.MagicBytes || x.begin > x.end || x.end > c.Body ||
 			int64(x.firstRow)+int64(x.rows) > c.Rows || (x.rows == 0) != (x.begin == x.end) {
-			return 0, nil, c.Damaged("it can't have offsets %d to %d of queue %d where it says", x.from, x.to, x.queue)
+			return 0, nil, c.Damaged("invalid location for offsets %d to %d of queue %d", x.from, x.to, x.queue)
 		}
 		extents = append(extents, x)
 	}

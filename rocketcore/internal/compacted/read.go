@@ -16,10 +16,10 @@ import (
 // handle is a file that is open.
 type handle struct{ *sealed.Handle }
 
-// first is the row of a page that the summary has.
+// summary returns the summary row of a page.
 func (h handle) summary(page int64) row { return getRow(h.Summary[page*rowBytes:]) }
 
-// page reads the rows of an extent that stand on a page.
+// page reads an extent's rows on a page.
 func (h handle) page(x *extent, number int64) ([]row, error) {
 	b, err := h.Page(number)
 	if err != nil {
@@ -34,13 +34,13 @@ func (h handle) page(x *extent, number int64) ([]row, error) {
 	return rows, nil
 }
 
-// pages is the range of pages, exclusive, that have an extent's rows.
+// pages returns the half-open range of pages that hold an extent's rows.
 func (h handle) pages(x *extent) (first, end int64) {
 	return int64(x.firstRow) / h.PerPage(), (int64(x.firstRow) + int64(x.rows) + h.PerPage() - 1) / h.PerPage()
 }
 
-// seek finds where to begin to look for the first batch that is not before something: at the last row whose first batch is. Before must hold for
-// the rows up to one, and for none behind it.
+// seek returns the file offset at which to start a search: that of the last row for which before is true. before must
+// be true for a prefix of the rows and false for the rest.
 func (h handle) seek(x *extent, before func(*row) bool) (at int64, err error) {
 	if x.rows == 0 {
 		return x.end, nil
@@ -56,7 +56,8 @@ func (h handle) seek(x *extent, before func(*row) bool) (at int64, err error) {
 	return rows[max(i-1, 0)].at, nil
 }
 
-// reaching finds the first row at or behind a place in the file that has a batch whose records reach a time, and where it ends.
+// reaching finds the first row at or after a file offset that has a timestamp of at least ms, and returns its byte
+// range.
 func (h handle) reaching(x *extent, from, ms int64) (at, end int64, ok bool, err error) {
 	first, last := h.pages(x)
 	for number := first; number < last; number++ {
@@ -92,14 +93,14 @@ const (
 	mostRead  = 1 << 20
 )
 
-// buffers are for scans. A larger one, which a batch needed, is not kept.
+// buffers is the pool of scan buffers. A larger buffer allocated for one batch is not pooled.
 var buffers = sync.Pool{New: func() any { b := make([]byte, mostRead); return &b }}
 
-// scan visits the batches between two places in the file, verified. It reads ahead, more and more.
+// scan verifies and visits the batches between two file offsets, with increasing read-ahead.
 func (h handle) scan(at, end int64, visit func(b *Batch) (more bool, err error)) error {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
-	read, have := firstRead, (*buf)[:0] // have are the bytes from at on
+	read, have := firstRead, (*buf)[:0] // have holds the bytes starting at at
 	fill := func(n int) error {
 		if n <= len(have) {
 			return nil
@@ -150,8 +151,8 @@ func (s *Set) pieceAt(queue uint64, from int64) (piece, bool) {
 	return pieces[i], true
 }
 
-// each visits the pieces of a queue from an offset on that want accepts, each with its file open. One that is replaced before its file is open
-// is looked for again.
+// each visits the pieces of a queue from an offset on that want accepts, each with its file open. If a piece is
+// replaced before its file is opened, the lookup is repeated.
 func (s *Set) each(queue uint64, from int64, want func(*extent) bool, visit func(h handle, p *piece) (more bool, err error)) error {
 	for {
 		p, ok := s.pieceAt(queue, from)
@@ -181,7 +182,8 @@ func (s *Set) each(queue uint64, from int64, want func(*extent) bool, visit func
 	}
 }
 
-// Scan visits the batches that end beyond an offset, in order, until visit has enough. What it is shown is valid until it returns.
+// Scan visits the batches that end beyond an offset, in order, until visit returns false. A batch is valid only during
+// visit.
 func (s *Set) Scan(queue uint64, from int64, visit func(*Batch) (more bool, err error)) error {
 	return s.each(queue, from, func(x *extent) bool { return x.rows > 0 }, func(h handle, p *piece) (bool, error) {
 		after := max(from, p.from)
@@ -202,7 +204,7 @@ func (s *Set) Scan(queue uint64, from int64, visit func(*Batch) (more bool, err 
 	})
 }
 
-// At finds the batch whose records got a position of the log. It may have lost that record.
+// At finds the batch that originally held the record at a log position. The record itself may have been removed.
 func (s *Set) At(queue uint64, position message.Position) (found *Batch, ok bool, err error) {
 	want := func(x *extent) bool { return x.rows > 0 && x.position > int64(position) }
 	err = s.each(queue, math.MinInt64, want, func(h handle, p *piece) (bool, error) {
@@ -219,7 +221,7 @@ func (s *Set) At(queue uint64, position message.Position) (found *Batch, ok bool
 	return found, true, nil
 }
 
-// StoredSince finds the first batch that ends beyond an offset and was stored at or after a time of the log.
+// StoredSince finds the first batch that ends beyond an offset and was stored at or after a log time.
 func (s *Set) StoredSince(queue uint64, from, ms int64) (found *Batch, ok bool, err error) {
 	want := func(x *extent) bool { return x.rows > 0 && x.time >= ms }
 	err = s.each(queue, from, want, func(h handle, p *piece) (bool, error) {
@@ -234,7 +236,7 @@ func (s *Set) StoredSince(queue uint64, from, ms int64) (found *Batch, ok bool, 
 	return found, found != nil, err
 }
 
-// Since finds the first batch that ends beyond an offset and has a record of a time or later.
+// Since finds the first batch that ends beyond an offset and has a timestamp of at least ms.
 func (s *Set) Since(queue uint64, from, ms int64) (found *Batch, ok bool, err error) {
 	want := func(x *extent) bool { return x.rows > 0 && x.maxTime >= ms }
 	err = s.each(queue, from, want, func(h handle, p *piece) (bool, error) {
@@ -254,7 +256,7 @@ func (s *Set) Since(queue uint64, from, ms int64) (found *Batch, ok bool, err er
 	return found, found != nil, err
 }
 
-// first finds the first batch of a piece that is wanted between two places, and copies it.
+// first returns a copy of the first wanted batch of a piece between two file offsets.
 func (h handle) first(at, end int64, p *piece, want func(*Batch) bool) (found *Batch, err error) {
 	err = h.scan(at, end, func(b *Batch) (bool, error) {
 		if b.Base < p.to && b.End() > p.from && want(b) {

@@ -11,7 +11,7 @@ import (
 // Range is the offsets from From up to To, exclusive.
 type Range struct{ From, To int64 }
 
-// Spans reads which ranges of which queues a file has. Only its note needs to be intact.
+// Spans reads the queue ranges of a file. Only its note needs to be intact.
 func Spans(fs vfs.FS, name string, uid [16]byte) ([]Span, error) {
 	spans, _, err := readSpans(fs, name, uid)
 	return spans, err
@@ -29,9 +29,9 @@ func readSpans(fs vfs.FS, name string, uid [16]byte) (spans []Span, body int64, 
 	return spans, c.Body, err
 }
 
-// Salvage stages a replacement of a damaged file that has its intact batches. It returns the ranges in which batches
-// were lost; compaction may have removed some of their offsets before. If the note is damaged, guess derives the file's
-// span from its first and last intact batch.
+// Salvage stages the replacement of a corrupt file by one with its intact batches. It returns the ranges in which
+// batches were lost; compaction may already have removed some of their offsets. If the note is corrupt, guess derives
+// the file's span from its first and last intact batch.
 func Salvage(fs *vfs.Staged, name string, uid [16]byte, guess func(first, last *Batch) (Span, error)) (Span, []Range,
 	error) {
 	data, err := vfs.ReadDamaged(fs, name)
@@ -51,7 +51,7 @@ func Salvage(fs *vfs.Staged, name string, uid [16]byte, guess func(first, last *
 	case len(spans) > 1:
 		return span, nil, errors.New("the file has several queues")
 	case len(batches) == 0:
-		return span, nil, errors.New("neither its note nor any batch is intact")
+		return span, nil, errors.New("neither the file's metadata nor any batch is intact")
 	default:
 		if span, err = guess(&batches[0], &batches[len(batches)-1]); err != nil {
 			return span, nil, err
@@ -85,7 +85,8 @@ func Salvage(fs *vfs.Staged, name string, uid [16]byte, guess func(first, last *
 	})
 }
 
-// findBatches collects the intact batches. Behind damage it tries every byte. End is behind the last batch.
+// findBatches collects the intact batches, resynchronizing byte by byte after corruption. end is the file offset after
+// the last batch.
 func findBatches(data []byte, seed uint32) (batches []Batch, gapBefore []bool, end int64) {
 	end = sealed.MagicBytes
 	for at := end; at+batchBytes <= int64(len(data)); at++ {

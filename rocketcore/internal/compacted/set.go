@@ -8,55 +8,58 @@ import (
 	"github.com/duolog/duolog/internal/sealed"
 )
 
-// ErrGone says that the set was closed, or that its files went with an earlier generation of the log: another set has them now.
+// ErrGone means that the set was closed, or that its files belong to a replaced generation of the log and a new set has
+// taken over.
 var ErrGone = sealed.ErrClosed
 
-// Options bound a set. The zero value of a field means its default.
+// Options holds a set's limits. A zero field selects the default.
 type Options struct {
-	// FileBytes is where the next file begins. Default 1 GiB.
+	// FileBytes is the size at which a new file is started. Default 1 GiB.
 	FileBytes int64
-	// OpenFiles bounds the files that are open without a reader. Default 64.
+	// OpenFiles is the maximum number of idle open files. Default 64.
 	OpenFiles int
 }
 
-// Set is the compacted parts of a shard's queues. Its methods may be called from any goroutine; of one queue, one Write or Drop at a time.
+// Set holds the compacted parts of a shard's queues. It is safe for concurrent use, but only one Write or Drop may run
+// per queue.
 type Set struct {
 	dir     *sealed.Dir
 	options Options
 
 	open *sealed.Handles
 
-	mu     sync.Mutex // guards what follows; never held over a read or a write
+	mu     sync.Mutex // guards queues; never held during I/O
 	queues map[uint64][]piece
 }
 
 // Part is offsets From to To, exclusive, of a queue in one file.
 type Part struct {
-	Number, Queue uint64 // of the file; of the queue
+	Number, Queue uint64 // file number; queue ID
 	From, To      int64
-	// Batches, Records and Bytes are what is left. Where a newer file has a part of the range, they are estimates.
+	// Batches, Records and Bytes count the retained data. They are estimates if a newer file replaces part of the
+	// range.
 	Batches, Records, Bytes int64
-	MaxTime                 int64 // greatest record time, ms
+	MaxTime                 int64 // highest record timestamp, ms
 	Made                    int64 // log time
-	Horizon                 int64 // the earliest of its tombstones', 0: there are none
+	Horizon                 int64 // earliest tombstone expiry; 0 if there is none
 }
 
-// file is one that counts.
+// file is a sealed file of the set.
 type file struct {
 	*sealed.Content
 	made    int64 // log time
 	extents []extent
-	live    int // pieces of it; guarded by Set.mu
+	live    int // number of live pieces; guarded by Set.mu
 }
 
-// piece is what counts of an extent.
+// piece is the part of an extent that no newer file has replaced.
 type piece struct {
 	from, to int64
 	file     *file
 	extent   *extent
 }
 
-// Open reads the last block of every file. Files of which nothing counts are removed: a crash has left them.
+// Open reads the last block of every file. It removes fully superseded files left by a crash.
 func Open(dir *sealed.Dir, o Options) (*Set, error) {
 	if o.FileBytes <= 0 {
 		o.FileBytes = 1 << 30
@@ -81,7 +84,7 @@ func Open(dir *sealed.Dir, o Options) (*Set, error) {
 	return s, dir.Remove(unused(files)...)
 }
 
-// unused names the files of which nothing counts.
+// unused returns the names of the files without live pieces.
 func unused(files []*file) (names []string) {
 	for _, f := range files {
 		if f.live == 0 {
@@ -91,7 +94,7 @@ func unused(files []*file) (names []string) {
 	return names
 }
 
-// add has a file count, in place of what others have of its ranges, and returns the others. The caller holds mu.
+// add makes a file replace its ranges in other files, and returns those files. The caller holds mu.
 func (s *Set) add(f *file) (others []*file) {
 	for i := range f.extents {
 		x := &f.extents[i]
@@ -118,7 +121,7 @@ func cover(old []piece, p piece) (out []piece) {
 	return out
 }
 
-// replace sets a queue's pieces and returns the files that it had. The caller holds mu.
+// replace sets a queue's pieces and returns the files of its previous pieces. The caller holds mu.
 func (s *Set) replace(queue uint64, pieces []piece) (had []*file) {
 	for _, p := range s.queues[queue] {
 		p.file.live--
@@ -135,7 +138,7 @@ func (s *Set) replace(queue uint64, pieces []piece) (had []*file) {
 	return had
 }
 
-// remove closes and removes those files of which nothing counts any more.
+// remove closes and removes those of the files that have no live pieces.
 func (s *Set) remove(files []*file) error {
 	s.mu.Lock()
 	names := unused(files)
@@ -155,7 +158,7 @@ func (s *Set) Queues() []uint64 {
 	return slices.Sorted(maps.Keys(s.queues))
 }
 
-// End is the offset from which on the log has a queue; 0 if it has no files.
+// End returns the offset from which a queue is in the log, or 0 if it has no files.
 func (s *Set) End(queue uint64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +172,7 @@ func end(pieces []piece) int64 {
 	return pieces[len(pieces)-1].to
 }
 
-// Parts describes what the files have of a queue, in order of offsets.
+// Parts describes a queue's ranges in the files, in offset order.
 func (s *Set) Parts(queue uint64) []Part {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +197,7 @@ func (p *piece) part() Part {
 	}
 }
 
-// Drop removes the files that have only offsets of a queue below one: the queue begins there now.
+// Drop removes a queue's files that lie entirely below its new start offset.
 func (s *Set) Drop(queue uint64, below int64) error {
 	s.mu.Lock()
 	pieces := s.queues[queue]
@@ -211,7 +214,7 @@ func (s *Set) Drop(queue uint64, below int64) error {
 	return s.remove(had)
 }
 
-// DropQueues removes what there is of queues that are gone.
+// DropQueues removes the files of deleted queues.
 func (s *Set) DropQueues(queues ...uint64) error {
 	s.mu.Lock()
 	var had []*file

@@ -7,13 +7,13 @@ import (
 	"github.com/duolog/duolog/internal/sealed"
 )
 
-// Span says what of a queue is written.
+// Span describes the range of a queue to write.
 type Span struct {
 	Queue    uint64
 	From, To int64
 	Made     int64 // log time
-	// Last is the newest entry of the log that was looked at: the one that brought the record before To. A batch went because of what an
-	// entry up to there says.
+	// Last is the newest log entry that compaction read: the one with the record before To. Every removal depends only
+	// on entries up to it.
 	Last uint64
 	// Split, if set, can end a file before it is full. It is called for every batch, with the batch's base offset and
 	// the size that the file would have with it.
@@ -22,12 +22,12 @@ type Span struct {
 	Sealed func() error
 }
 
-// ErrOrder says that batches, or ranges, were not given in order.
-var ErrOrder = errors.New("not in order")
+// ErrOrder means that batches or ranges were given out of order.
+var ErrOrder = errors.New("out of order")
 
-// Write replaces a range of a queue by what fill adds, batch after batch in order of offsets. Where a file is full the next one begins. Each
-// counts as soon as it is complete and ready says so, which may be nil: after an error, or a crash, the first of them may stand, and older
-// files have the rest. A range of which nothing is left gets a file, too.
+// Write replaces a range of a queue with the batches that fill adds, in offset order, starting a new file whenever one
+// is full. Each file takes effect once it is complete and ready, which may be nil, returns no error. After an error or
+// a crash, the first new files may exist while older files hold the rest. An empty range also gets a file.
 func (s *Set) Write(span Span, fill func(add func(*Batch) error) error, ready func() error) error {
 	if from := s.End(span.Queue); span.From >= span.To || from > 0 && span.From > from {
 		return fmt.Errorf("offsets %d to %d of queue %d, which has files up to %d: %w", span.From, span.To, span.Queue, from, ErrOrder)
@@ -42,18 +42,18 @@ func (s *Set) Write(span Span, fill func(add func(*Batch) error) error, ready fu
 	return w.finish(span.To)
 }
 
-// writer makes the files of a range.
+// writer writes the files of a range.
 type writer struct {
 	set   *Set
 	span  Span
 	ready func() error
 
-	file  *sealed.Writer // nil: none is begun
+	file  *sealed.Writer // nil between files
 	rows  []byte
-	row   row // the last one, which is not among rows yet
+	row   row // the current row, not yet in rows
 	now   extent
-	next  int64 // offset behind the last batch
-	after int64 // its position
+	next  int64 // offset after the last batch
+	after int64 // position of the last batch
 	front []byte
 }
 
@@ -118,7 +118,7 @@ func (w *writer) endRow() {
 	}
 }
 
-// finish has the file count, with offsets below to.
+// finish seals the file with the offsets below to and adds it to the set.
 func (w *writer) finish(to int64) error {
 	w.endRow()
 	w.now.to, w.now.end = to, w.file.Bytes()
@@ -129,7 +129,7 @@ func (w *writer) finish(to int64) error {
 	}
 	f := &file{made: w.span.Made, extents: []extent{w.now}}
 	out := w.file
-	w.file = nil // what can't be sealed is gone
+	w.file = nil // a file that fails to seal is removed
 	var err error
 	if f.Content, err = out.SealTable(rowBytes, w.rows, foldRow, encodeNote(f.made, f.extents), w.span.Last); err != nil {
 		return err

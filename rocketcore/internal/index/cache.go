@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/internal/lru"
 )
 
-// blockCache keeps blocks of index files.
+// blockCache caches blocks of index files.
 type blockCache struct {
 	mu           sync.Mutex // guards the rest
 	blocks       *lru.Cache[blockKey, []byte]
@@ -19,10 +19,10 @@ type blockKey struct {
 	block uint64
 }
 
-// blockCost is what a cached block takes: its bytes, a list element, a map slot and headers.
+// blockCost is the memory of a cached block: its bytes, a list element, a map slot and headers.
 const blockCost = blockBytes + 160
 
-// minBlocks are kept however small the cache shall be.
+// minBlocks is the minimum capacity of the cache.
 const minBlocks = 8
 
 func newBlockCache(bytes int64) *blockCache {
@@ -47,7 +47,7 @@ func (c *blockCache) put(k blockKey, data []byte) {
 	c.blocks.Add(k, data, blockCost)
 }
 
-// files keeps index files open, the least recently used ones are closed first. A file in use stays open.
+// files is an LRU cache of open index files. A file in use stays open.
 type files struct {
 	mu     sync.Mutex
 	limit  int
@@ -79,7 +79,7 @@ func (f *files) get(n Name, make func(Name) (*file, error)) (*file, error) {
 		made.close()
 		return nil, ErrClosed
 	}
-	if e := f.open[n]; e != nil { // somebody else was faster
+	if e := f.open[n]; e != nil { // opened concurrently
 		made.close()
 		made = e.Value.(*file)
 		made.users++
@@ -107,7 +107,7 @@ func (f *files) put(used *file) {
 	}
 }
 
-// drop forgets a file: the next get opens it anew. Those who use it may go on.
+// drop evicts a file, so that the next get reopens it. Current users may continue.
 func (f *files) drop(n Name) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,7 +116,7 @@ func (f *files) drop(n Name) {
 	}
 }
 
-// close forgets all files and opens no more.
+// close evicts all files and rejects further opens.
 func (f *files) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

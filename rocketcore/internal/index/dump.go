@@ -7,21 +7,22 @@ import (
 	"sort"
 )
 
-// A piece of a Memory, as a checkpoint keeps it: 8 bytes origin, 8 bytes first index covered; then groups, each of a header (queue, base of the run, bytes
-// before the group's first entry, number of entries; the number of moments is marked by queue 0) and its rows.
+// Checkpoint format of a piece of a Memory: the origin (8 bytes), the first index covered (8 bytes), and then groups.
+// Each group has a header (queue, base of the run, bytes before the run's first entry, number of rows) followed by its
+// rows. Reserved queue IDs mark groups of other row types.
 const (
 	pieceHeader = 16
 	groupHeader = 32
 	pieceBytes  = 64 << 10
-	// momentsQueue marks a group of moments; queues are numbered from 1, and there are never so many as the others say.
+	// momentsQueue marks a group of moments. Queue IDs start at 1 and never reach the other reserved values.
 	momentsQueue = 0
 	hiddenQueue  = 1<<64 - 1
 	refsQueue    = 1<<64 - 2
 	endingsQueue = 1<<64 - 3
 )
 
-// Dump emits what m got for the entries with indexes in (from, to], in pieces that Load reads, at least one. Others may add
-// to m meanwhile. The argument of emit is only valid during the call.
+// Dump emits m's rows for the entries with indexes in (from, to], as one or more pieces that Load reads. Rows may be
+// added to m concurrently. The argument of emit is valid only during the call.
 func (m *Memory) Dump(from, to uint64, emit func(piece []byte) error) error {
 	d := dumper{memory: m, from: from, to: to, emit: emit}
 	m.guard.Lock()
@@ -99,7 +100,7 @@ func (d *dumper) run(i int) (more bool, err error) {
 	}
 }
 
-// group adds a group of the i-th run that begins at entry at or behind it, and returns where to go on: -1 if there is no
+// group adds a group of the i-th run, starting at or after entry at, and returns the next entry, or -1 if there is no
 // such run.
 func (d *dumper) group(i, at int) (next int, more bool) {
 	m := d.memory
@@ -137,7 +138,7 @@ func (d *dumper) moments() error {
 	m.guard.Lock()
 	rows := m.moments[sort.Search(len(m.moments), func(i int) bool { return m.moments[i].Index > d.from }):]
 	rows = rows[:sort.Search(len(rows), func(i int) bool { return rows[i].Index > d.to })]
-	m.guard.Unlock() // moments only grow, what was there does not change
+	m.guard.Unlock() // moments is append-only
 	for len(rows) > 0 {
 		n := min(len(rows), pieceBytes/momentBytes)
 		d.header(momentsQueue, 0, 0, uint64(n))
@@ -172,24 +173,24 @@ func (d *dumper) flush() error {
 	return err
 }
 
-// PieceFrom returns the first index that the Memory covered which emitted the piece.
+// PieceFrom returns the first log index covered by the Memory that emitted the piece.
 func PieceFrom(piece []byte) (uint64, error) {
 	if len(piece) < pieceHeader {
-		return 0, errors.New("a piece of an index is cut off")
+		return 0, errors.New("truncated index piece")
 	}
 	return binary.LittleEndian.Uint64(piece[8:]), nil
 }
 
-// Load adds a piece that Dump emitted. Pieces come in the order in which they were emitted. The caller holds guard's write
-// side.
+// Load adds a piece that Dump emitted. Pieces must be loaded in the order of emission. The caller holds guard's write
+// lock.
 func (m *Memory) Load(piece []byte) error {
 	if len(piece) < pieceHeader {
-		return errors.New("a piece of an index is cut off")
+		return errors.New("truncated index piece")
 	}
 	origin := binary.LittleEndian.Uint64(piece)
 	for b := piece[pieceHeader:]; len(b) > 0; {
 		if len(b) < groupHeader {
-			return errors.New("a group of index entries is cut off")
+			return errors.New("truncated group of index entries")
 		}
 		queue, base := binary.LittleEndian.Uint64(b), int64(binary.LittleEndian.Uint64(b[8:]))
 		before, n := int64(binary.LittleEndian.Uint64(b[16:])), binary.LittleEndian.Uint64(b[24:])

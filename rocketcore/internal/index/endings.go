@@ -8,13 +8,13 @@ import (
 	"sort"
 )
 
-// Ending is the end of a Kafka transaction in a queue. The row stands in the segment that has the control batch, so that whoever reads records of
-// a transaction finds behind them what became of it.
+// Ending is the commit or abort of a Kafka transaction in a queue. The row is stored in the segment of the control
+// batch, so a reader of the transaction's records finds the outcome by searching forward.
 type Ending struct {
 	Queue    uint64
 	Last     int64  // offset of the control batch
-	First    int64  // of the transaction's first record in the queue
-	Producer int64  // its id
+	First    int64  // offset of the transaction's first record in the queue
+	Producer int64  // producer ID
 	At       uint64 // position of the control batch
 	Aborted  bool
 }
@@ -47,12 +47,13 @@ func getEnding(b []byte) Ending {
 	}
 }
 
-// compare orders endings as a sidecar has them.
+// compare orders endings as in a sidecar.
 func (e *Ending) compare(queue uint64, last int64) int {
 	return cmp.Or(cmp.Compare(e.Queue, queue), cmp.Compare(e.Last, last))
 }
 
-// End adds the end of a transaction. Positions rise, and so do the offsets of a queue. The caller holds guard's write side.
+// End adds the ending of a transaction. Positions, and offsets within a queue, must increase. The caller holds guard's
+// write lock.
 func (m *Memory) End(e *Ending) {
 	if m.endingsOf == nil {
 		m.endingsOf = map[uint64][]uint32{}
@@ -61,7 +62,7 @@ func (m *Memory) End(e *Ending) {
 	m.endings.add(*e)
 }
 
-// writeEndings writes the section of endings, by queue and offset. A segment without any has none.
+// writeEndings writes the section of endings, sorted by queue and offset. An empty section is omitted.
 func (m *Memory) writeEndings(w *writer) {
 	if m.endings.n == 0 {
 		return
@@ -74,10 +75,10 @@ func (m *Memory) writeEndings(w *writer) {
 	}
 }
 
-// endingsPart is how many rows are looked at before others get their turn.
+// endingsPart is the number of rows read per lock acquisition.
 const endingsPart = 64
 
-// EachEnding visits the ends of a queue's transactions from an offset on, in order, until visit returns false.
+// EachEnding visits the endings of a queue's transactions from an offset on, in order, until visit returns false.
 func (l Leaf) EachEnding(queue uint64, from int64, visit func(*Ending) bool) error {
 	var room [endingsPart]Ending
 	for {
@@ -97,7 +98,7 @@ func (l Leaf) EachEnding(queue uint64, from int64, visit func(*Ending) bool) err
 	}
 }
 
-// someEndings adds up to endingsPart rows.
+// someEndings appends up to endingsPart rows to part.
 func (l Leaf) someEndings(part []Ending, queue uint64, from int64) ([]Ending, error) {
 	if m := l.memory; m != nil {
 		m.guard.Lock()
@@ -147,7 +148,7 @@ func (f *file) inspectEndings(in Inspector) error {
 		}
 		e := getEnding(row)
 		if i > 0 && last.compare(e.Queue, e.Last) >= 0 || e.First < 0 || e.First >= e.Last {
-			return f.damaged("the end of transaction %d is out of order", i)
+			return f.damaged("transaction ending %d is out of order", i)
 		}
 		last = e
 		if in.Ending != nil {

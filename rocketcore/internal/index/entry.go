@@ -8,24 +8,27 @@ type Entry struct {
 	Size    int    // of the append command, below 1<<26
 	Index   uint64 // of the log entry
 	Ordinal int    // of the first record within the log entry, below 1<<20
-	MaxTime int64  // greatest record time, ms
-	Tag     int32  // Java hash of the records' one tag, if HasTag
+	MaxTime int64  // highest record timestamp, ms
+	Tag     int32  // Java hash of the records' common tag, if HasTag
 	HasTag  bool
-	// Rough says that MaxTime did not fit the packed form and stands at its nearest end: look into the batch.
+	// Rough indicates that MaxTime was clamped to fit the packed form, so the batch must be decoded for the exact
+	// value.
 	Rough bool
-	// Dated says that the records have times of their producer's that retention may go by. Entries of earlier programs never say so.
+	// Dated indicates that the records have producer timestamps that retention may use. It is never set in entries
+	// written by older builds.
 	Dated bool
-	// Refers says that the batch lies elsewhere: Leaf.Ref of the entry's position tells which hidden batch it is. Offset is 0.
+	// Refers indicates that the batch is stored elsewhere: Leaf.Ref of the entry's position identifies the hidden
+	// batch. Offset is 0.
 	Refers bool
 }
 
 // At is the position of the entry's first record.
 func (e *Entry) At() uint64 { return e.Index<<ordinalBits | uint64(e.Ordinal) }
 
-// End is the offset behind the batch.
+// End returns the offset after the batch.
 func (e *Entry) End() int64 { return e.Base + int64(e.Count) }
 
-// Reaches says that the batch may hold a record at or after time t.
+// Reaches reports whether the batch may hold a record at or after time t.
 func (e *Entry) Reaches(t int64) bool { return e.Rough || e.MaxTime >= t }
 
 // Limits of the packed form.
@@ -106,21 +109,22 @@ func (p *packed) unpack(base int64, origin uint64) Entry {
 	}
 }
 
-// Run is the batches of one queue in one segment, or what a merged file knows of those in several: offsets in [Base, End) without
-// a gap. A queue has more than one run in a segment only if its offsets there span more than 32 bits.
+// Run is the batches of one queue in one segment or, in a merged file, the summary of those in several segments. Its
+// offsets [Base, End) are contiguous. A queue has more than one run in a segment only if its offsets there span more
+// than 32 bits.
 type Run struct {
 	Queue   uint64
 	Base    int64
 	End     int64
-	MaxTime int64  // exact greatest record time of its entries
+	MaxTime int64  // exact highest timestamp of its entries
 	Bytes   int64  // of the append commands
-	Before  int64  // bytes of the queue's earlier batches, ever
+	Before  int64  // total bytes of the queue's earlier batches
 	Count   int    // entries
-	first   uint32 // the first entry; of a merged file: the children's bits; of a Memory: the run's number
-	file    uint64 // the opening of the file that it was read from
+	first   uint32 // sidecar: first entry; merged file: bitmap of children; Memory: run number
+	file    uint64 // ID of the open file that it was read from
 }
 
-// Moment is a point where the log's time rises: from this index on it is Time.
+// Moment is a point at which the log time increases: from Index on, it is Time.
 type Moment struct {
 	Index uint64
 	Time  int64

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// build writes the index of a model's segments from scratch until the file system fails, and returns the segments whose
-// sidecars it was told to be durable.
+// build writes the index of a model's segments until the file system fails, and returns the segments whose sidecars
+// were reported as durable.
 func build(t *testing.T, fs vfs.FS, l *model) (durable []uint64) {
 	t.Helper()
 	s, err := Open(Config{FS: fs, Dir: "index", UID: testUID, CacheBytes: 1 << 20, Files: 20})
@@ -35,7 +35,7 @@ func build(t *testing.T, fs vfs.FS, l *model) (durable []uint64) {
 	return durable
 }
 
-// replay adds what the model has of a segment to its Memory.
+// replay adds a segment's entries from the model to its Memory.
 func (l *model) replay(seg Segment, m *Memory) {
 	all, _, moments := l.within(seg, 0)
 	for _, at := range moments {
@@ -46,8 +46,8 @@ func (l *model) replay(seg Segment, m *Memory) {
 	}
 }
 
-// TestPowerLoss fails every operation that writes sidecars and merged files, in every way that a disk may fail, and wants the
-// index to answer rightly afterwards, and no file to be made again that had been reported as durable.
+// TestPowerLoss fails every operation that writes sidecars and merged files, in every failure mode. Lookups must be
+// correct afterwards, and no file that was reported as durable may need a rebuild.
 func TestPowerLoss(t *testing.T) {
 	l := newModel()
 	r := rand.New(rand.NewPCG(3, 3))
@@ -79,7 +79,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// TestFilesOfDroppedSegments: who looks for one late is told that it is gone. Nothing is taken for damage.
+// TestFilesOfDroppedSegments checks that a late reader of a dropped segment gets a "gone" error, not corruption.
 func TestFilesOfDroppedSegments(t *testing.T) {
 	l := newModel()
 	r := rand.New(rand.NewPCG(5, 5))
@@ -112,7 +112,7 @@ func TestFilesOfDroppedSegments(t *testing.T) {
 	}
 }
 
-// TestWriteErrors lets single operations fail: the index goes on from memory, and the file is written later.
+// TestWriteErrors fails single operations. The index must keep serving from memory and write the file later.
 func TestWriteErrors(t *testing.T) {
 	for _, kind := range []vfs.Kind{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir} {
 		l, fs := newModel(), vfs.NewFault(1)
@@ -146,8 +146,8 @@ func TestWriteErrors(t *testing.T) {
 	}
 }
 
-// TestDamageOnAFullDisk damages a sidecar and a merged file while nothing can be written: look-ups go on without the merged file, and
-// from the rebuilt index in memory after the first that needed it.
+// TestCorruptionOnFullDisk corrupts a sidecar and a merged file while writes fail. Lookups must continue without the
+// merged file, and from the index that the first lookup rebuilds in memory.
 func TestDamageOnAFullDisk(t *testing.T) {
 	l, fs := newModel(), vfs.NewFault(1)
 	r := rand.New(rand.NewPCG(5, 5))
@@ -191,7 +191,7 @@ func TestDamageOnAFullDisk(t *testing.T) {
 	l.check(t, s, 1)
 }
 
-// TestBitFlips flips bits all over a sidecar and a merged file and wants right answers.
+// TestBitFlips flips bits throughout a sidecar and a merged file and expects correct results.
 func TestBitFlips(t *testing.T) {
 	l, fs := newModel(), vfs.NewFault(1)
 	r := rand.New(rand.NewPCG(5, 5))
@@ -228,7 +228,7 @@ func TestBitFlips(t *testing.T) {
 	}
 }
 
-// TestWideRuns lets the offsets of a queue span more than an entry can hold as a difference.
+// TestWideRuns uses a queue whose offsets span more than an entry's base delta can hold.
 func TestWideRuns(t *testing.T) {
 	fs := vfs.NewMemory()
 	s := openSet(t, fs, newModel())
@@ -272,8 +272,8 @@ func TestWideRuns(t *testing.T) {
 	}
 }
 
-// TestDumpedMemory dumps a Memory in steps while it grows, some of them again because a checkpoint was given up, and wants a
-// Memory loaded from the pieces to be the same.
+// TestDumpedMemory dumps a growing Memory in steps, repeating some as after an abandoned checkpoint. A Memory loaded
+// from the pieces must be identical.
 func TestDumpedMemory(t *testing.T) {
 	l, r := newModel(), rand.New(rand.NewPCG(9, 9))
 	m := newMemory(1, 2, &sync.Mutex{})
@@ -332,10 +332,10 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
-// fuzzedBytes of each block are given to the fuzzer, the rest is zero: it is slow with large inputs.
+// fuzzedBytes is the fuzzed prefix of each block. The rest is zero, because the fuzzer is slow with large inputs.
 const fuzzedBytes = 192
 
-// FuzzFile reads index files whose checksums are right and whose contents are anything.
+// FuzzFile reads index files with valid checksums and arbitrary content.
 func FuzzFile(f *testing.F) {
 	l, fs := newModel(), vfs.NewMemory()
 	for sequence := uint64(1); sequence <= 17; sequence++ {
@@ -389,4 +389,4 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-type indexFile = file // its name is taken by a variable
+type indexFile = file // a variable shadows the type's name

@@ -12,16 +12,16 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// damage says that an index file is not what was written, or is missing; it has to be made again.
+// corruptionError means that an index file is corrupt or missing and must be rebuilt.
 type damage struct {
 	name   Name
 	path   string
 	reason string
 }
 
-func (d *damage) Error() string { return fmt.Sprintf("index file %s is damaged: %s", d.path, d.reason) }
+func (d *damage) Error() string { return fmt.Sprintf("index file %s is corrupt: %s", d.path, d.reason) }
 
-const reasonMissing = "it is missing"
+const reasonMissing = "the file is missing"
 
 func isMissing(err error) bool {
 	d, ok := errors.AsType[*damage](err)
@@ -32,16 +32,16 @@ func (f *file) damaged(format string, args ...any) error {
 	return &damage{f.name, f.path, fmt.Sprintf(format, args...)}
 }
 
-// file is an open index file: a sidecar or a merged file. Its methods may be called from any goroutine while it is in use.
+// file is an open index file: a sidecar or a merged file. It is safe for concurrent use.
 type file struct {
 	name  Name
 	path  string
 	file  vfs.File
-	id    uint64 // of this opening, for the cache
+	id    uint64 // unique per open; part of the cache key
 	seed  uint32
 	head  header
 	cache *blockCache
-	// firstKeys are those of the blocks of runs, so that a look-up reads one of them.
+	// firstKeys holds the first key of each block of runs, so that a lookup reads only one block.
 	firstKeys []firstKey
 
 	users   int  // guarded by files.mu
@@ -79,7 +79,7 @@ func (f *file) load(uid [16]byte) error {
 		return err
 	}
 	if size < blockBytes || size%blockBytes != 0 {
-		return f.damaged("it has %d bytes", size)
+		return f.damaged("invalid size of %d bytes", size)
 	}
 	block, err := f.read(0)
 	if err != nil {
@@ -105,20 +105,20 @@ func (f *file) load(uid [16]byte) error {
 	return nil
 }
 
-func (f *file) close() { _ = f.file.Close() } // it was only read
+func (f *file) close() { _ = f.file.Close() } // the file is read-only
 
-// read reads and checks a block, past the cache.
+// read reads and verifies a block, bypassing the cache.
 func (f *file) read(number uint64) ([]byte, error) {
 	block := make([]byte, blockBytes)
 	if n, err := f.file.ReadAt(block, int64(number)*blockBytes); n < blockBytes {
 		if err == nil || errors.Is(err, io.EOF) {
-			return nil, f.damaged("block %d is cut off", number)
+			return nil, f.damaged("block %d is truncated", number)
 		}
 		return nil, fmt.Errorf("read %s, block %d: %w", f.path, number, err)
 	}
 	want := binary.LittleEndian.Uint32(block[blockPayload:])
 	if got := blockCRC(f.seed, number, block[:blockPayload]); got != want {
-		return nil, f.damaged("block %d has CRC %08x, its bytes have %08x", number, want, got)
+		return nil, f.damaged("block %d has stored CRC %08x, computed %08x", number, want, got)
 	}
 	return block[:blockPayload], nil
 }
@@ -141,7 +141,7 @@ func (f *file) row(s *section, i uint64) ([]byte, error) {
 	return r.row(i)
 }
 
-// rowReader reads rows of a section. It keeps the block of the last one: a search ends with many looks into one block.
+// rowReader reads rows of a section. It keeps the last block, because the final probes of a search hit the same block.
 type rowReader struct {
 	file    *file
 	section *section
@@ -200,7 +200,7 @@ func (f *file) find(queue uint64, after int64) (Run, bool, error) {
 // entries copies a run's entries from the i-th into dst.
 func (f *file) entries(r Run, i int, dst []Entry) (int, error) {
 	n := 0
-	if r.file != f.id { // made again since the run was found: its entries may stand elsewhere
+	if r.file != f.id { // the file was rebuilt since the run was found, so its entries may have moved
 		again, err := f.again(r)
 		if err != nil {
 			return 0, err
@@ -233,9 +233,9 @@ func (f *file) entries(r Run, i int, dst []Entry) (int, error) {
 	return n, nil
 }
 
-// again finds a run that was found in an earlier file of this name. When only a pack is left of the segment, the first of its
-// entries may be missing, or all: their records are not kept. For who knows of them, they stand in front of the others as entries
-// without records.
+// refind finds a run that was read from an earlier version of this file. If the segment has been packed, some leading
+// entries of the run, or all, may be missing because their records are not retained. The caller represents them as
+// leading entries without records.
 func (f *file) again(r Run) (Run, error) {
 	now, ok, err := f.find(r.Queue, r.End-1)
 	switch {
@@ -244,7 +244,7 @@ func (f *file) again(r Run) (Run, error) {
 	case !ok || now.Base >= r.End:
 		return Run{Queue: r.Queue, Before: r.Before + r.Bytes, file: f.id}, nil
 	case now.End != r.End || now.Count > r.Count:
-		return Run{}, f.damaged("it has another run of queue %d up to %d", r.Queue, r.End)
+		return Run{}, f.damaged("the run of queue %d up to offset %d has changed", r.Queue, r.End)
 	}
 	return now, nil
 }
@@ -253,7 +253,7 @@ func (f *file) again(r Run) (Run, error) {
 func (f *file) timeOf(index uint64) (time int64, until uint64, ok bool, err error) {
 	moments := rowReader{file: f, section: f.head.section(sectionMoments)}
 	rows := int(moments.section.rows)
-	// Under load the moments lie about evenly among the entries.
+	// Under load, moments are spread about evenly over the entries.
 	guess := float64(index-f.head.first) / float64(f.head.last-f.head.first+1) * float64(rows)
 	until = f.head.last + 1
 	searchFrom(rows, int(min(guess, float64(rows))), func(i int) bool {
@@ -262,7 +262,7 @@ func (f *file) timeOf(index uint64) (time int64, until uint64, ok bool, err erro
 			err = failed
 			return true
 		}
-		// Each look is closer to the index than those before it on its side.
+		// Each probe is closer to the index than the earlier probes on its side.
 		m := getMoment(row)
 		if m.Index > index {
 			until = m.Index
@@ -295,7 +295,7 @@ func (f *file) moment(i int) (Moment, error) {
 	return getMoment(row), nil
 }
 
-// searchMoments finds the number of the first moment that is beyond.
+// searchMoments returns the number of the first moment for which beyond is true.
 func (f *file) searchMoments(beyond func(Moment) bool) (int, error) {
 	return f.searchRows(sectionMoments, func(row []byte) bool { return beyond(getMoment(row)) })
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// An index file is blocks of blockBytes. The last 4 bytes of a block are its CRC-32C, seeded with the file's identity and the
-// block's number, so that a block of another file, or in another place, does not pass. Block 0 is the header with the table of
-// sections; a section is rows of equal size, as many to a block as fit, in consecutive blocks. docs/format/sidecar.md has the
-// fields.
+// An index file consists of blocks of blockBytes. The last 4 bytes of a block are its CRC-32C, seeded with the file's
+// identity and the block number, so that a misplaced block or a block of another file fails the check. Block 0 is the
+// header with the section table. A section is a sequence of fixed-size rows in consecutive blocks, as many per block as
+// fit. See docs/format/sidecar.md for the fields.
 const (
 	blockBytes   = 4096
 	blockPayload = blockBytes - 4
@@ -28,21 +28,21 @@ const (
 
 var magic = [8]byte{'d', 'u', 'o', 'i', 'n', 'd', 'e', 'x'}
 
-// Types of sections. Types that a reader does not know are skipped.
+// Section types. Readers skip unknown types.
 const (
 	sectionRuns      = 1 // Run, sorted by queue and base
 	sectionFirstKeys = 2 // queue and base of the first run in each block of runs
 	sectionEntries   = 3 // packed, run after run
 	sectionMoments   = 4 // Moment, ascending
-	sectionKeys      = 5 // keyRow, sorted by hash and position; files of keys only
-	sectionFilter    = 6 // pages of the Bloom filter over section 5; files of keys only
+	sectionKeys      = 5 // keyRow, sorted by hash and position; key files only
+	sectionFilter    = 6 // pages of the Bloom filter over section 5; key files only
 	sectionEndings   = 7 // Ending, sorted by queue and offset
 	sectionHidden    = 8 // Hidden, sorted by due time and position
 	sectionRefs      = 9 // Ref, sorted by position
 )
 
-// Name identifies an index file: level 0 is the sidecar of segment Number; level n > 0 is the merged file of the sixteen files of
-// level n-1 from Number*16 on; keysLevel is the file of keys of segment Number.
+// Name identifies an index file. Level 0 is the sidecar of segment Number. Level n > 0 is the merged file (fence) of
+// the sixteen files of level n-1 starting at Number*16. keysLevel is the key file of segment Number.
 type Name struct {
 	Level  int
 	Number uint64
@@ -74,7 +74,7 @@ type header struct {
 	name        Name
 	uid         [16]byte
 	first, last uint64 // indexes of the log that the file covers
-	origin      uint64 // to which packed indexes are relative; in a file of keys, Config.RecordKeys
+	origin      uint64 // base of packed indexes; in a key file, Config.RecordKeys
 	sections    []section
 }
 
@@ -82,7 +82,7 @@ type section struct {
 	kind  uint32
 	bytes uint32 // of a row
 	rows  uint64
-	block uint64 // the first
+	block uint64 // first block
 }
 
 func (s *section) perBlock() int { return blockPayload / int(s.bytes) }
@@ -131,7 +131,7 @@ func (h *header) encode(block []byte) {
 	}
 }
 
-// decodeHeader reads block 0, whose CRC was checked. The file's name and size are what the caller expects.
+// decodeHeader decodes block 0, whose CRC has been checked, and validates it against the file's uid, name and size.
 func decodeHeader(block []byte, uid [16]byte, name Name, size int64) (header, error) {
 	le := binary.LittleEndian
 	h := header{name: Name{int(le.Uint16(block[10:])), le.Uint64(block[32:])}}
@@ -140,13 +140,13 @@ func decodeHeader(block []byte, uid [16]byte, name Name, size int64) (header, er
 	n := int(le.Uint32(block[12:]))
 	switch {
 	case [8]byte(block) != magic:
-		return h, errors.New("it is no index file")
+		return h, errors.New("not an index file")
 	case le.Uint16(block[8:]) != formatVersion:
-		return h, fmt.Errorf("format version %d is not known", le.Uint16(block[8:]))
+		return h, fmt.Errorf("unknown format version %d", le.Uint16(block[8:]))
 	case h.uid != uid || h.name != name:
-		return h, errors.New("it belongs to another log or segment")
+		return h, errors.New("the file belongs to another log or segment")
 	case n < 0 || n > maxSections:
-		return h, fmt.Errorf("%d sections are too many", n)
+		return h, fmt.Errorf("too many sections: %d", n)
 	}
 	for i := range n {
 		at := block[headerBytes+i*sectionBytes:]
@@ -160,7 +160,7 @@ func decodeHeader(block []byte, uid [16]byte, name Name, size int64) (header, er
 		h.sections = append(h.sections, s)
 	}
 	if want := int64(h.blocks()) * blockBytes; want != size {
-		return h, fmt.Errorf("it has %d bytes, its sections need %d", size, want)
+		return h, fmt.Errorf("the file has %d bytes, its sections need %d", size, want)
 	}
 	return h, nil
 }

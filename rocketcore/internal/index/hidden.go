@@ -7,25 +7,25 @@ import (
 	"sort"
 )
 
-// Hidden describes a stored batch that had no offset when it was stored, so that no reader of its queue sees it: a delayed message until
-// it falls due, a transactional one until it is committed. The row stands
-// in the segment that holds the bytes; a Ref stands where the batch was given its offsets.
+// Hidden describes a batch that was stored without offsets and is therefore invisible to readers of its queue: a
+// delayed message until it is due, or a transactional message until it is committed. The row is stored in the segment
+// that holds the bytes. A Ref is stored where the batch receives its offsets.
 type Hidden struct {
 	Due    int64  // ms
 	At     uint64 // position of the first record: index of its log entry << 20 | ordinal
-	Queue  uint64 // for which it is meant
-	Offset uint32 // in the segment file, of what a reader of the batch reads
-	Size   uint32 // of that, below 1<<26
+	Queue  uint64 // ID of the target queue
+	Offset uint32 // of the append command in the segment file
+	Size   uint32 // of the append command, below 1<<26
 	Count  uint32 // records, below 1<<20
-	Tag    int32  // Java hash of the records' one tag, if HasTag
-	Mark   uint32 // whatever the owner wants to find the row by
+	Tag    int32  // Java hash of the records' common tag, if HasTag
+	Mark   uint32 // caller-defined lookup value
 	HasTag bool
 }
 
-// Key is where a row stands in the order of dues.
+// Key returns the row's sort key.
 func (p *Hidden) Key() HiddenKey { return HiddenKey{p.Due, p.At} }
 
-// HiddenKey orders hidden batches: by the time at which they fall due, and by position.
+// HiddenKey orders hidden batches by due time and then by position.
 type HiddenKey struct {
 	Due int64
 	At  uint64
@@ -36,7 +36,8 @@ func (k HiddenKey) Compare(l HiddenKey) int {
 	return cmp.Or(cmp.Compare(k.Due, l.Due), cmp.Compare(k.At, l.At))
 }
 
-// Ref says that the batch at position Body, which was hidden until Due, was given offsets at position At: those from Base on, of Queue.
+// Ref records that the batch at position Body, hidden until Due, was delivered at position At to Queue, with offsets
+// starting at Base.
 type Ref struct {
 	At, Body uint64
 	Due      int64
@@ -96,7 +97,7 @@ func getRef(b []byte) Ref {
 	}
 }
 
-// rows is a list that grows without being copied, of values without pointers.
+// rows is a list of pointer-free values that grows without copying.
 type rows[T any] struct {
 	chunks [][]T
 	n      int
@@ -124,18 +125,19 @@ func (r *rows[T]) add(v T) {
 
 func (r *rows[T]) at(i int) *T { return &r.chunks[i/rowsChunk][i%rowsChunk] }
 
-// search finds the first row that is beyond.
+// search returns the index of the first row for which beyond is true.
 func (r *rows[T]) search(beyond func(*T) bool) int {
 	return sort.Search(r.n, func(i int) bool { return beyond(r.at(i)) })
 }
 
-// Hide adds a batch without an offset. Positions rise. The caller holds guard's write side.
+// Hide adds a batch without offsets. Positions must increase. The caller holds guard's write lock.
 func (m *Memory) Hide(p *Hidden) { m.hidden.add(*p) }
 
-// Refer adds what says where an entry's bytes lie. Positions rise. The caller holds guard's write side.
+// Refer adds a reference to a hidden batch. Positions must increase. The caller holds guard's write lock.
 func (m *Memory) Refer(r *Ref) { m.refs.add(*r) }
 
-// writeHidden writes the sections of hidden batches, in the order of due times, and of refs. A segment without any has none.
+// writeHidden writes the section of hidden batches, sorted by due time, and the section of refs. Empty sections are
+// omitted.
 func (m *Memory) writeHidden(w *writer) {
 	if m.hidden.n > 0 {
 		order := make([]uint32, m.hidden.n)
@@ -182,11 +184,11 @@ func (l Leaf) Hidden(k HiddenKey) (p Hidden, ok bool, err error) {
 	return p, ok, err
 }
 
-// hiddenPart is how many rows are looked at before others get their turn.
+// hiddenPart is the number of rows read per lock acquisition.
 const hiddenPart = 1024
 
-// EachHidden visits the batches hidden under keys above after. Rows of a sidecar come in the order of keys, and visit's result
-// says whether to go on; rows in memory come in the order of positions, and all of them come.
+// EachHidden visits the hidden batches with keys above after. Rows of a sidecar are visited in key order until visit
+// returns false. Rows in memory are all visited, in position order.
 func (l Leaf) EachHidden(after HiddenKey, visit func(*Hidden) bool) error {
 	part := make([]Hidden, 0, hiddenPart)
 	if m := l.memory; m != nil {
@@ -233,8 +235,8 @@ func (l Leaf) EachHidden(after HiddenKey, visit func(*Hidden) bool) error {
 	return nil
 }
 
-// LastHidden is the greatest key in a leaf, false if it has none. In memory that is not known, and the key is the greatest
-// there can be.
+// LastHidden returns the highest key in a leaf, or false if it has none. For a leaf in memory, which is unsorted, it
+// returns the maximum possible key.
 func (l Leaf) LastHidden() (k HiddenKey, ok bool, err error) {
 	if m := l.memory; m != nil {
 		m.guard.Lock()
@@ -253,7 +255,7 @@ func (l Leaf) LastHidden() (k HiddenKey, ok bool, err error) {
 	return k, ok, err
 }
 
-// Ref finds what the entry at a position refers to.
+// Ref returns the reference of the entry at a position.
 func (l Leaf) Ref(at uint64) (r Ref, ok bool, err error) {
 	err = l.refs(func(r *Ref) bool { return r.At >= at }, func(found *Ref) bool {
 		r, ok = *found, found.At == at
@@ -305,7 +307,7 @@ func (f *file) hidden(i int) (Hidden, error) {
 	return getHidden(row), nil
 }
 
-// searchHidden finds the number of the first hidden row at k or behind it, or, if beyond, behind it.
+// searchHidden returns the number of the first hidden row at or after k, or strictly after k if beyond is set.
 func (f *file) searchHidden(k HiddenKey, beyond bool) (int, error) {
 	return f.searchRows(sectionHidden, func(row []byte) bool {
 		p := getHidden(row)
@@ -347,7 +349,7 @@ func (s *Set) Leaves() []Leaf {
 	return out
 }
 
-// LeafAt returns the leaf that covers the entry of the log at index, if its segment still stands.
+// LeafAt returns the leaf that covers a log index, if its segment still exists.
 func (s *Set) LeafAt(index uint64) (Leaf, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,19 +8,19 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Inspector takes what Inspect finds in a file; nil functions are skipped.
+// Inspector receives the content of a file from Inspect. Nil functions are skipped.
 type Inspector struct {
 	Header func(Header)
-	Run    func(r Run, children uint16) // children: the bits of a merged file's row
+	Run    func(r Run, children uint16) // children is the bitmap of a merged file's row
 	Entry  func(r Run, e Entry)
 	Moment func(Moment)
 	Hidden func(Hidden)
 	Ref    func(Ref)
 	Ending func(Ending)
-	Key    func(KeyRow) // of a file of keys; only the upper half of the hash is known
+	Key    func(KeyRow) // key files only; has only the upper half of the hash
 }
 
-// Header is what an index file says of itself.
+// Header is the header of an index file.
 type Header struct {
 	Name        Name
 	First, Last uint64 // indexes of the log
@@ -52,7 +52,7 @@ func List(fs vfs.FS, dir string) ([]Name, error) {
 	return names, nil
 }
 
-// ListKeys returns the files of keys in a directory, in order.
+// ListKeys returns the key files in a directory, in order.
 func ListKeys(fs vfs.FS, dir string) ([]Name, error) {
 	files, err := fs.List(dir)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -70,7 +70,7 @@ func ListKeys(fs vfs.FS, dir string) ([]Name, error) {
 // File is the path of an index file.
 func (n Name) File(dir string) string { return path.Join(dir, n.file()) }
 
-// Inspect reads an index file from front to back, every block of it, and changes nothing.
+// Inspect reads and verifies every block of an index file, without modifying it.
 func Inspect(fs vfs.FS, dir string, uid [16]byte, n Name, in Inspector) error {
 	f, err := openFile(fs, dir, uid, n, newBlockCache(16*blockBytes))
 	if err != nil {
@@ -111,11 +111,12 @@ func Inspect(fs vfs.FS, dir string, uid [16]byte, n Name, in Inspector) error {
 	return f.inspectKeys(in)
 }
 
-// inspectKeys also looks whether the filter has room for all rows: what it says of a key can't be told from half of its hash.
+// inspectKeys visits the key rows and checks the filter's size. The filter's bits cannot be checked, because rows have
+// only half of the hash.
 func (f *file) inspectKeys(in Inspector) error {
 	s := f.head.section(sectionKeys)
 	if pages, want := f.head.section(sectionFilter).rows, (s.rows*FilterBits+pageBits-1)/pageBits; pages != want {
-		return f.damaged("%d rows of keys have %d pages of a filter, want %d", s.rows, pages, want)
+		return f.damaged("%d key rows have %d filter pages, want %d", s.rows, pages, want)
 	}
 	var last KeyRow
 	for i := range s.rows {
@@ -126,7 +127,7 @@ func (f *file) inspectKeys(in Inspector) error {
 		high, r := getKeyRow(row)
 		r.Key = Key(high) << 32
 		if i > 0 && (r.Key < last.Key || r.Key == last.Key && r.At < last.At) || r.At>>ordinalBits < f.head.first || r.At>>ordinalBits > f.head.last {
-			return f.damaged("row %d of keys is out of order", i)
+			return f.damaged("key row %d is out of order", i)
 		}
 		last = r
 		if in.Key != nil {
@@ -201,7 +202,7 @@ func (f *file) inspectRuns(in Inspector) error {
 	}
 }
 
-// String writes a name as users see it.
+// String returns a description of the file for users.
 func (n Name) String() string {
 	switch n.Level {
 	case 0:

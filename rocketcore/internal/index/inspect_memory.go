@@ -1,7 +1,7 @@
 package index
 
-// Inspect shows the rows of a Memory that nothing else uses, as Inspect does for a sidecar. Entry, Moment, Hidden, Ref
-// and Ending must be set.
+// Inspect visits the rows of a Memory, as the function Inspect does for a sidecar. The Memory must not be in concurrent
+// use. Entry, Moment, Hidden, Ref and Ending must be set.
 func (m *Memory) Inspect(in Inspector) {
 	for i := range m.runs {
 		for j := range m.runs[i].Count {

@@ -14,34 +14,34 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A file of keys has a closed segment's keys: rows sorted by the upper half of the hash and by position, and a Bloom filter
-// over the whole hashes. The filter is cut into pages of one block, and a key has all its bits in one page, so that a miss
-// reads one block.
+// A key file indexes the keys of a closed segment: rows sorted by the upper half of the hash and by position, and a
+// Bloom filter over the full hashes. The filter is divided into pages of one block. All bits of a key are in one page,
+// so a miss reads one block.
 const (
 	keysLevel   = maxLevel + 1
 	keyRowBytes = 16
 
-	// FilterBits are the filter's bits for each row and filterProbes the bits of a key, which make a miss look like a hit in
-	// fewer than one of a thousand files.
+	// FilterBits is the number of filter bits per row, and filterProbes the number of bits per key. Together they give
+	// a false positive rate below one in a thousand files.
 	FilterBits   = 16
 	filterProbes = 11
 	pageBits     = blockPayload * 8
 )
 
-// KeyFiles are the files of keys in a directory of their own. Its methods may be called from any goroutine.
+// KeyFiles manages the key files in their directory. It is safe for concurrent use.
 type KeyFiles struct {
 	cfg   Config
 	cache *blockCache
 	files *files
 	reads KeyReads
-	// tables counts the tables that were made, to name their temporary files.
+	// tables counts the tables created, to name their temporary files.
 	tables atomic.Uint64
 }
 
-// KeyReads are told what look-ups read, from memory or from disk: a block of a filter, a row of keys.
+// KeyReads holds callbacks for each filter block and each key row that a lookup reads, from memory or disk.
 type KeyReads struct{ Filter, Row func() }
 
-// OpenKeyFiles opens a directory of files of keys, and makes it if it is missing. Of the config it needs all but Rebuild.
+// OpenKeyFiles opens or creates a directory of key files. It uses all fields of the config except Rebuild.
 func OpenKeyFiles(cfg Config, reads KeyReads) (*KeyFiles, error) {
 	if err := cfg.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, err
@@ -55,10 +55,10 @@ func OpenKeyFiles(cfg Config, reads KeyReads) (*KeyFiles, error) {
 // Close closes the files.
 func (k *KeyFiles) Close() { k.files.close() }
 
-// KeysName names a segment's file of keys.
+// KeysName returns the name of a segment's key file.
 func KeysName(sequence uint64) Name { return Name{keysLevel, sequence} }
 
-// Keep returns the segments that have a file, of those that keep accepts; all other files are removed.
+// Keep removes all files except those of segments that keep accepts, and returns the segments that have a file.
 func (k *KeyFiles) Keep(keep func(sequence uint64) bool) (map[uint64]bool, error) {
 	names, err := k.cfg.FS.List(k.cfg.Dir)
 	if err != nil {
@@ -89,7 +89,7 @@ func (k *KeyFiles) Remove(sequence uint64) error {
 	return k.remove(KeysName(sequence).file())
 }
 
-// Forget closes a segment's file, which is about to be made again.
+// Forget closes a segment's file before it is rebuilt.
 func (k *KeyFiles) Forget(sequence uint64) { k.files.drop(KeysName(sequence)) }
 
 func (k *KeyFiles) remove(file string) error {
@@ -100,13 +100,13 @@ func (k *KeyFiles) remove(file string) error {
 	return err
 }
 
-// IsDamaged says that an index file is missing, or not what was written.
+// IsCorrupt reports whether err means that an index file is corrupt or missing.
 func IsDamaged(err error) bool {
 	var d *damage
 	return errors.As(err, &d)
 }
 
-// Write writes the file of a segment, whose keys a table has.
+// Write writes a segment's key file from a table.
 func (k *KeyFiles) Write(s Segment, t *KeyTable) error {
 	name := KeysName(s.Sequence)
 	w, err := newWriter(k.cfg.FS, k.cfg.Dir, header{
@@ -150,7 +150,7 @@ func (k Key) pageOf(pages uint64) uint64 {
 	return hi
 }
 
-// eachBit visits a key's bits in its page, until visit says no.
+// eachBit visits a key's bits in its page until visit returns false.
 func (k Key) eachBit(visit func(bit uint32) bool) bool {
 	h := uint64(k) * 0x9fb21c651e98df25
 	a, b := uint32(h>>32), uint32(h)|1
@@ -167,9 +167,9 @@ func setBits(filter []byte, k Key) {
 	k.eachBit(func(bit uint32) bool { page[bit/8] |= 1 << (bit % 8); return true })
 }
 
-// Find copies the rows of a segment's file that may have a key, at positions below below, into dst, the latest first, and
-// returns how many; fewer than len(dst) means that there are no more. Only the upper half of their hashes is known to be the
-// key's. The segment is what the file must be of. IsDamaged tells when the file has to be made again.
+// Find copies into dst the rows of a segment's file that may have a key, at positions below below, newest first, and
+// returns their number. Fewer than len(dst) means that there are no more. Rows match only on the upper half of the
+// hash. The file must cover segment s. If IsCorrupt is true for the error, the file must be rebuilt.
 func (k *KeyFiles) Find(s Segment, key Key, below uint64, dst []KeyRow) (int, error) {
 	f, err := k.files.get(KeysName(s.Sequence), func(n Name) (*file, error) {
 		return openFile(k.cfg.FS, k.cfg.Dir, k.cfg.UID, n, k.cache)
@@ -179,11 +179,11 @@ func (k *KeyFiles) Find(s Segment, key Key, below uint64, dst []KeyRow) (int, er
 	}
 	defer k.files.put(f)
 	if f.head.first != s.First || f.head.last != s.Last {
-		return 0, f.damaged("it covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, s.First, s.Last)
+		return 0, f.damaged("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, s.First, s.Last)
 	}
 	rows, pages := f.head.section(sectionKeys), f.head.section(sectionFilter)
 	if (pages.rows == 0) != (rows.rows == 0) {
-		return 0, f.damaged("%d rows of keys have %d pages of a filter", rows.rows, pages.rows)
+		return 0, f.damaged("%d key rows have %d filter pages", rows.rows, pages.rows)
 	}
 	if rows.rows == 0 {
 		return 0, nil
@@ -199,7 +199,7 @@ func (k *KeyFiles) Find(s Segment, key Key, below uint64, dst []KeyRow) (int, er
 	return k.rowsOf(f, rows, key.high(), below, dst)
 }
 
-// rowsOf copies rows of one hash from behind.
+// rowsOf copies the rows of one hash, newest first.
 func (k *KeyFiles) rowsOf(f *file, s *section, high uint32, below uint64, dst []KeyRow) (int, error) {
 	var failed error
 	end := sort.Search(int(s.rows), func(i int) bool {

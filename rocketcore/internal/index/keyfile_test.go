@@ -22,7 +22,7 @@ func openKeyFiles(t testing.TB, fs vfs.FS) *KeyFiles {
 	return k
 }
 
-// keyModel is what the files of some segments should hold.
+// keyModel is the expected content of the key files of some segments.
 type keyModel struct {
 	segments []Segment
 	rows     map[uint64][]KeyRow
@@ -35,7 +35,7 @@ func newKeyModel(r *rand.Rand, segments, rows, distinct int) *keyModel {
 		first := next
 		for range rows {
 			next += uint64(r.IntN(3))
-			// Some keys differ in the half of their hashes alone that files do not keep.
+			// Some keys differ only in the half of the hash that files do not store.
 			key := Key(r.IntN(distinct))<<32*0x9e3779b1 | Key(r.IntN(2))
 			m.rows[sequence] = append(m.rows[sequence], KeyRow{Key: key, At: next<<ordinalBits | uint64(r.IntN(9)), Queue: uint32(r.IntN(5))})
 			next++
@@ -46,7 +46,7 @@ func newKeyModel(r *rand.Rand, segments, rows, distinct int) *keyModel {
 	return m
 }
 
-// table has room for so many bytes in memory.
+// table returns a segment's key table with the given memory limit.
 func (m *keyModel) table(k *KeyFiles, sequence uint64, memory int64) *KeyTable {
 	t := k.NewTable(memory)
 	for _, r := range m.rows[sequence] {
@@ -60,8 +60,8 @@ func (m *keyModel) write(k *KeyFiles, s Segment, memory int64) error {
 	return errors.Join(k.Write(s, t), t.Close())
 }
 
-// want is the positions at which a segment has a key below a position, the latest first; a file's are those of the hash's upper
-// half.
+// want returns the positions of a key in a segment below a position, newest first. Unless whole is set, it matches only
+// the upper half of the hash, as a file does.
 func (m *keyModel) want(sequence uint64, key Key, below uint64, whole bool) (at []uint64) {
 	for _, r := range slices.Backward(m.rows[sequence]) {
 		if r.At < below && (r.Key == key || !whole && r.Key.high() == key.high()) {
@@ -71,7 +71,7 @@ func (m *keyModel) want(sequence uint64, key Key, below uint64, whole bool) (at 
 	return at
 }
 
-// found walks in small steps.
+// found collects all results of find, a few at a time.
 func found(key Key, below uint64, find func(key Key, below uint64, dst []KeyRow) (int, error)) (at []uint64, err error) {
 	for dst := make([]KeyRow, 3); ; {
 		n, err := find(key, below, dst)
@@ -111,7 +111,7 @@ func TestKeysOfSegments(t *testing.T) {
 					}
 					got, err := found(key, below, func(key Key, below uint64, dst []KeyRow) (int, error) { return k.Find(s, key, below, dst) })
 					want := m.want(s.Sequence, key, below, false)
-					// The filter knows the whole hash: a file without the key itself may say so.
+					// The filter uses the full hash, so a file without the exact key may return nothing.
 					if none := len(m.want(s.Sequence, key, 1<<63, true)) == 0 && len(got) == 0; err != nil || !none && !slices.Equal(got, want) {
 						t.Fatalf("segment %d, key %x below %x: %x %v, want %x", s.Sequence, key, below, got, err, want)
 					}
@@ -128,7 +128,7 @@ func TestKeysOfSegments(t *testing.T) {
 	}
 }
 
-// TestFilterMisses measures how often the filter lets a key through that is not there, and that only then rows are read.
+// TestFilterMisses measures the filter's false positive rate, and checks that rows are read only on a filter hit.
 func TestFilterMisses(t *testing.T) {
 	fs, rows := vfs.NewMemory(), 0
 	k, err := OpenKeyFiles(Config{FS: fs, Dir: "keys", UID: testUID, CacheBytes: 1 << 20, Files: 8}, KeyReads{func() {}, func() { rows++ }})
@@ -181,8 +181,8 @@ func TestHashesOfKeys(t *testing.T) {
 	}
 }
 
-// TestPowerLossOfKeys fails every operation that writes files of keys, in every way that a disk may fail. What is there
-// afterwards either answers rightly or is known to be damaged, and what Write reported is there.
+// TestPowerLossOfKeys fails every operation that writes key files, in every failure mode. Each remaining file either
+// gives correct results or is detected as corrupt, and every file that Write reported as written exists.
 func TestPowerLossOfKeys(t *testing.T) {
 	m := newKeyModel(rand.New(rand.NewPCG(3, 3)), 3, 300, 30)
 	plan := vfs.Plan{Seed: 1, Tears: 1}
@@ -231,7 +231,7 @@ func (m *keyModel) writeAll(fs vfs.FS) (written map[uint64]bool) {
 	return written
 }
 
-// TestBitFlipsInKeys flips every kind of bit and wants damage to be known, or answers to be right.
+// TestBitFlipsInKeys flips bits throughout a key file and expects either correct results or a corruption error.
 func TestBitFlipsInKeys(t *testing.T) {
 	m, r := newKeyModel(rand.New(rand.NewPCG(3, 3)), 1, 900, 30), rand.New(rand.NewPCG(4, 4))
 	s, damaged := m.segments[0], 0
@@ -284,7 +284,7 @@ func TestFileOfAnotherSegment(t *testing.T) {
 	}
 }
 
-// FuzzKeyFile reads files of any bytes whose blocks have right checksums.
+// FuzzKeyFile reads key files with valid checksums and arbitrary content.
 func FuzzKeyFile(f *testing.F) {
 	fs := vfs.NewMemory()
 	m := newKeyModel(rand.New(rand.NewPCG(3, 3)), 1, 600, 30)

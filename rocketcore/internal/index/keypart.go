@@ -11,33 +11,33 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// keyPart is some rows of a KeyTable that came one after another. A batch stands once in it, however many keys it has there.
+// keyPart is a chunk of consecutive rows of a KeyTable. Each batch is stored once, regardless of its number of keys.
 type keyPart struct {
 	rows    []partRow
 	batches []partBatch
-	// firsts are the hashes with which its blocks begin, as soon as it is sorted.
+	// firsts holds the first hash of each block, once the part is sorted.
 	firsts []uint32
-	// place is where it has its blocks in the temporary file, if it has no rows in memory.
+	// spillBlock is the part's first block in the temporary file, if its rows are not in memory.
 	place int64
 }
 
-// Both have fields of 4 bytes only, so that nothing is lost between them.
+// Both types have only 4-byte fields, to avoid padding.
 type (
-	partRow   struct{ high, low, batch uint32 } // of the hash; the batch's number in the part
+	partRow   struct{ high, low, batch uint32 } // halves of the hash; index of the batch in the part
 	partBatch struct{ queue, atHigh, atLow uint32 }
 )
 
 const (
-	partRowBytes = 12 // of a batch as well
-	// keyTableRow is what a row takes in memory at most: when it is the only one of its batch.
+	partRowBytes = 12 // also the size of a partBatch
+	// keyTableRow is the maximum memory of a row, reached when it is the only row of its batch.
 	keyTableRow = 2 * partRowBytes
 
 	spilledRow = 8 + 4 + 8
 	blockRows  = blockPayload / spilledRow
-	partBlocks = 80 // of most parts
+	partBlocks = 80 // maximum blocks per part
 )
 
-// add returns the bytes that it took.
+// add adds a row and returns the bytes used.
 func (p *keyPart) add(r KeyRow) (bytes int) {
 	batch := partBatch{r.Queue, uint32(r.At >> 32), uint32(r.At)}
 	if n := len(p.batches); n == 0 || p.batches[n-1] != batch {
@@ -48,14 +48,14 @@ func (p *keyPart) add(r KeyRow) (bytes int) {
 	return bytes + partRowBytes
 }
 
-// free gives the memory of the rows back, and returns what it was.
+// free releases the rows' memory and returns its size.
 func (p *keyPart) free() (bytes int) {
 	bytes = partRowBytes * (len(p.rows) + len(p.batches))
 	p.rows, p.batches = nil, nil
 	return bytes
 }
 
-// sort brings the rows into the order of a file: by the upper half of the hash, and then by position.
+// sort sorts the rows in file order: by the upper half of the hash, then by position.
 func (p *keyPart) sort() {
 	order := func(r partRow) uint64 { return uint64(r.high)<<32 | uint64(r.batch) }
 	slices.SortFunc(p.rows, func(a, b partRow) int { return cmp.Compare(order(a), order(b)) })
@@ -81,7 +81,8 @@ func (p *keyPart) block(s *keySpill, number int, dst []KeyRow) ([]KeyRow, error)
 	return dst, nil
 }
 
-// find shows the rows with the upper half of a hash, and maybe some others, the latest first, until take returns false.
+// find visits the rows that match the upper half of a hash, and possibly others, newest first, until take returns
+// false.
 func (p *keyPart) find(s *keySpill, high uint32, take func(*KeyRow) bool) error {
 	if p.firsts == nil { // it is not sorted yet
 		for _, r := range slices.Backward(p.rows) {
@@ -112,13 +113,13 @@ func (p *keyPart) find(s *keySpill, high uint32, take func(*KeyRow) bool) error 
 	return nil
 }
 
-// partReader reads a sorted part from its front to its end.
+// partReader reads a sorted part sequentially.
 type partReader struct {
 	part  *keyPart
 	spill *keySpill
 	next  int // block
 	rows  []KeyRow
-	used  int // rows of those
+	used  int // number of rows consumed
 }
 
 // below appends the next rows whose hash has an upper half below end.
@@ -141,17 +142,17 @@ func (r *partReader) below(end uint64, dst []KeyRow) ([]KeyRow, error) {
 	}
 }
 
-// keySpill is the temporary file of a KeyTable. Like the files of an index it has blocks with checksums, but no header: nobody reads it after
-// a restart.
+// keySpill is the temporary file of a KeyTable. It has checksummed blocks like an index file, but no header, because it
+// is never read after a restart.
 type keySpill struct {
 	fs     vfs.FS
 	name   string
 	file   vfs.File // nil: nothing was written
 	blocks int64
-	err    error // why the disk takes no more; what comes stays in memory
+	err    error // write error; once set, new parts stay in memory
 }
 
-// add writes a sorted part, and says whether the file has it.
+// add writes a sorted part and reports whether that succeeded.
 func (s *keySpill) add(p *keyPart) bool {
 	if s.err == nil && s.file == nil {
 		s.file, s.err = s.fs.Create(s.name)
@@ -202,4 +203,4 @@ func (s *keySpill) close() error {
 	return errors.Join(s.file.Close(), s.fs.Remove(s.name))
 }
 
-var errTableClosed = errors.New("the table of keys is closed")
+var errTableClosed = errors.New("the key table is closed")

@@ -10,11 +10,11 @@ import (
 	"sync"
 )
 
-// Key is a hash of a topic and a key in it, under a seed that only this log knows, so that nobody can choose keys that fall
-// together.
+// Key is the hash of a topic and a record key. The seed is private to the log, so that clients cannot choose colliding
+// keys.
 type Key uint64
 
-// KeySeed is what a log's keys are hashed with: its uid and a topic's id.
+// KeySeed is the seed for hashing keys: the log's UID and a topic ID.
 type KeySeed [32]byte
 
 // NewKeySeed returns the seed for a log's keys of one topic.
@@ -51,21 +51,22 @@ func fold(h, w uint64) uint64 {
 	return hi ^ lo ^ bits.RotateLeft64(h, 23)
 }
 
-// high is the part of a hash that a file's rows keep, and are sorted by.
+// high returns the part of a hash that a file's rows store and are sorted by.
 func (k Key) high() uint32 { return uint32(k >> 32) }
 
-// KeyRow says that a batch has records with a key: the batch of queue number Queue of the key's topic whose first record is at
-// position At.
+// KeyRow records that a batch has records with a key. The batch is at position At, in queue number Queue of the key's
+// topic.
 type KeyRow struct {
 	Key   Key
 	At    uint64
 	Queue uint32
 }
 
-// KeyTable holds the keys of one segment until it has a file. One goroutine adds while any number look things up.
+// KeyTable holds the keys of one segment until its key file is written. One goroutine adds rows, and any number may
+// look them up.
 //
-// Rows come into parts, which are sorted as soon as they are full, as the rows of a file are, and then wait in a temporary file, if there is one.
-// So a segment of many small records takes no more memory than others.
+// Rows are collected in parts. A full part is sorted in file order and spilled to a temporary file, if possible, so a
+// segment of many small records needs no extra memory.
 type KeyTable struct {
 	mu    sync.RWMutex
 	parts []*keyPart // all full and sorted but the last one
@@ -75,28 +76,28 @@ type KeyTable struct {
 	spill *keySpill
 }
 
-// NewTable returns an empty table, which holds about as many bytes in memory, or less. Close removes its temporary file.
+// NewTable returns an empty table that uses at most about memory bytes. Close removes its temporary file.
 func (k *KeyFiles) NewTable(memory int64) *KeyTable {
 	name := fmt.Sprintf("table-%d%s", k.tables.Add(1), temporary)
 	blocks := min(max(memory/(4*keyTableRow*blockRows), 1), partBlocks)
 	return &KeyTable{full: int(blocks) * blockRows, spill: &keySpill{fs: k.cfg.FS, name: path.Join(k.cfg.Dir, name)}}
 }
 
-// Err says why rows stay in memory that should wait on the disk.
+// Err returns the error that prevents spilling rows to disk.
 func (t *KeyTable) Err() error {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.spill.err
 }
 
-// Close frees what the table takes on the disk. Find fails afterwards if it needs that.
+// Close removes the temporary file. Afterwards, Find fails if it needs spilled rows.
 func (t *KeyTable) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.spill.close()
 }
 
-// Add adds a row; positions must not fall.
+// Add adds a row. Positions must not decrease.
 func (t *KeyTable) Add(r KeyRow) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,15 +121,15 @@ func (t *KeyTable) Len() int {
 	return t.n
 }
 
-// Bytes is what the rows take in memory.
+// Bytes returns the memory used by the rows.
 func (t *KeyTable) Bytes() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.size
 }
 
-// Find copies rows with a key, at positions below below, into dst, the latest first, and returns how many; fewer than
-// len(dst) means that there are no more. A walk that goes on gives the position of the last row that it got.
+// Find copies into dst the rows with a key, at positions below below, newest first, and returns their number. Fewer
+// than len(dst) means that there are no more. To continue, pass the position of the last row returned.
 func (t *KeyTable) Find(k Key, below uint64, dst []KeyRow) (n int, err error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -150,7 +151,7 @@ func (t *KeyTable) Find(k Key, below uint64, dst []KeyRow) (n int, err error) {
 	return n, nil
 }
 
-// sorted visits all rows in the order of a file. Nobody adds any more.
+// sorted visits all rows in file order. No rows may be added afterwards.
 func (t *KeyTable) sorted(visit func(*KeyRow)) error {
 	t.mu.Lock()
 	if t.n%t.full > 0 {
@@ -161,7 +162,7 @@ func (t *KeyTable) sorted(visit func(*KeyRow)) error {
 	for i, p := range t.parts {
 		readers[i] = partReader{part: p, spill: t.spill}
 	}
-	// One range of hashes after the other is brought together from all parts, about as many rows as one part has.
+	// Merge all parts one hash range at a time. Each range has about as many rows as one part.
 	var rows []KeyRow
 	for i := range uint64(len(readers)) {
 		rows = rows[:0]

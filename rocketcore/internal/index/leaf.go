@@ -5,18 +5,18 @@ import (
 	"sync"
 )
 
-// Leaf is the index of one segment, wherever it is at the moment: in memory, in its sidecar, or nowhere, so that it is made
-// again by the first that needs it. It stays valid while the segment does.
+// Leaf is the index of one segment, which may be in memory, in its sidecar, or missing and rebuilt on first use. It
+// stays valid as long as the segment exists.
 type Leaf struct {
 	set      *Set
-	memory   *Memory // nil: the sidecar
+	memory   *Memory // nil for a sidecar
 	sequence uint64
 }
 
 // Sequence is the segment's number.
 func (l Leaf) Sequence() uint64 { return l.sequence }
 
-// InMemory says that the segment's sidecar does not stand yet: the leaf may have more to tell later.
+// InMemory reports whether the segment's sidecar does not exist yet, so that the leaf may still grow.
 func (l Leaf) InMemory() bool { return l.memory != nil }
 
 // Find returns the queue's first run in the segment that ends beyond offset after.
@@ -64,7 +64,7 @@ func (l Leaf) EachEntry(r Run, i int, visit func(*Entry) bool) error {
 	}
 }
 
-// Entries are copied in parts, which grow: many readers want one or two.
+// Entries are copied in chunks of increasing size, because many readers need only one or two.
 const firstPart, entriesPart = 8, 64
 
 var parts = sync.Pool{New: func() any { return new([entriesPart]Entry) }}
@@ -99,19 +99,19 @@ func (l Leaf) SearchOffset(r Run, offset int64) (int, error) {
 	if offset <= r.Base {
 		return 0, nil
 	}
-	// The batches of a queue mostly have about as many records each.
+	// The batches of a queue usually have similar record counts.
 	guess := float64(offset-r.Base) / float64(max(r.End-r.Base, 1)) * float64(r.Count)
 	return l.search(r, int(min(guess, float64(r.Count))), func(e *Entry) bool { return e.End() > offset })
 }
 
-// SearchPosition returns the number of the run's first entry at or behind an entry of the log and an ordinal in it.
+// SearchPosition returns the number of the run's first entry at or after a log index and ordinal.
 func (l Leaf) SearchPosition(r Run, index uint64, ordinal int) (int, error) {
 	return l.search(r, r.Count/2, func(e *Entry) bool {
 		return e.Index > index || e.Index == index && e.Ordinal+e.Count > ordinal
 	})
 }
 
-// search finds the first of a run's entries that is beyond; r.Count if none is.
+// search returns the first of a run's entries for which beyond is true, or r.Count.
 func (l Leaf) search(r Run, guess int, beyond func(*Entry) bool) (int, error) {
 	var failed error
 	var probe [1]Entry
@@ -126,9 +126,10 @@ func (l Leaf) search(r Run, guess int, beyond func(*Entry) bool) (int, error) {
 	return i, failed
 }
 
-// searchFrom is sort.Search in steps that double from a guess on: two looks if that is right, twice as many as sort.Search at worst.
+// searchFrom is sort.Search with doubling steps from a guess: two probes if the guess is right, and at worst twice as
+// many as sort.Search.
 func searchFrom(n, guess int, beyond func(int) bool) int {
-	low, high := 0, n // the answer is one of them, or between
+	low, high := 0, n // the result is in [low, high]
 	for at, step := min(guess, n-1), 1; low <= at && at < high; step *= 2 {
 		if beyond(at) {
 			high, at = at, at-step
@@ -139,7 +140,7 @@ func searchFrom(n, guess int, beyond func(int) bool) int {
 	return low + sort.Search(high-low, func(i int) bool { return beyond(low + i) })
 }
 
-// Runs visits the leaf's runs until visit returns false.
+// Runs visits the runs of a segment's sidecar in queue order, until visit returns false.
 func (l Leaf) Runs(visit func(Run) bool) error {
 	if l.memory != nil {
 		for i := 0; ; i++ {

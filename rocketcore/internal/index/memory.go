@@ -6,17 +6,17 @@ import (
 	"sync"
 )
 
-// Memory is the index of one segment, or of its newest part, in memory. Its owner adds to it while holding the write side of a
-// lock; readers take the read side here.
+// Memory is the in-memory index of one segment, or of its newest part. Its owner adds rows under the write side of a
+// lock; the read methods take the read side.
 //
-// Entries live in chunks without pointers, so that a quarter of a million of them cost the collector nothing. A run's entries
-// stand in blocks that grow fourfold from 4 to 1024, which keeps a queue with a single batch small.
+// Entries are stored in pointer-free chunks, so a quarter of a million of them cost the garbage collector nothing. A
+// run's entries are in blocks that grow fourfold from 4 to 1024, which keeps a queue with a single batch small.
 type Memory struct {
 	sequence uint64
-	from     uint64      // it covers the segment's entries from this index on
-	guard    sync.Locker // the read side
+	from     uint64      // first log index covered
+	guard    sync.Locker // the read lock
 
-	origin  uint64 // indexes are stored relative to it; 0 until the first
+	origin  uint64 // base of stored indexes; 0 until the first entry
 	runs    []memoryRun
 	newest  newestRuns
 	chunks  [][]packed
@@ -27,19 +27,20 @@ type Memory struct {
 	refs    rows[Ref]
 
 	endings   rows[Ending]        // in order of positions
-	endingsOf map[uint64][]uint32 // the same by queue, in order of offsets
+	endingsOf map[uint64][]uint32 // indexes into endings by queue, in offset order
 }
 
 type memoryRun struct {
 	Run
 	older int32  // the queue's run before this one, -1 if there is none
 	block uint32 // of the first 4 entries
-	// The blocks of the others stand in Memory.tables, from table on, which has room for room of them.
+	// The remaining blocks are listed in Memory.tables, starting at table, with space for capacity blocks.
 	table, room uint32
 }
 
-// newestRuns has the newest run of each queue, plus one. Queues are numbered as they are opened, so those of a topic share a few pages. With an
-// entry for each queue the map would outgrow the processor's caches, and grow anew in each segment.
+// newestRuns maps each queue to the index of its newest run, plus one. Queues are numbered as they are opened, so those
+// of a topic share a few pages. A map with an entry per queue would outgrow the CPU caches and would have to grow again
+// in each segment.
 type newestRuns map[uint64]*[pageQueues]uint32
 
 const pageQueues = 32
@@ -71,15 +72,15 @@ func newMemory(sequence, from uint64, guard sync.Locker) *Memory {
 	return &Memory{sequence: sequence, from: from, guard: guard, newest: newestRuns{}}
 }
 
-// Sequence is the segment's.
+// Sequence returns the segment's number.
 func (m *Memory) Sequence() uint64 { return m.sequence }
 
 // From is the first index that it covers.
 func (m *Memory) From() uint64 { return m.from }
 
-// Add adds a queue's next batch; before is the bytes of the queue's batches up to it. The caller holds guard's write side.
-// Entries of one queue come in order, without a gap. It returns a hint for the queue's next Add, which saves a look-up;
-// any number may be given for one.
+// Add adds a queue's next batch; before is the total size of the queue's earlier batches. A queue's entries must be
+// added in order, without gaps. The caller holds guard's write lock. The result is a hint that saves a lookup in the
+// queue's next Add; any hint value is safe.
 func (m *Memory) Add(queue uint64, e *Entry, before int64, hint uint32) uint32 {
 	if int(hint) < len(m.runs) {
 		if r := &m.runs[hint]; r.Queue == queue && r.End == e.Base {
@@ -95,7 +96,7 @@ func (m *Memory) Add(queue uint64, e *Entry, before int64, hint uint32) uint32 {
 	i, ok := m.newest.of(queue)
 	if ok {
 		if r := &m.runs[i]; r.End != e.Base {
-			panic(fmt.Sprintf("queue %d goes on at offset %d, it ended at %d", queue, e.Base, r.End))
+			panic(fmt.Sprintf("queue %d continues at offset %d, but ended at %d", queue, e.Base, r.End))
 		}
 		if p, fits := pack(e, m.runs[i].Base, m.origin); fits {
 			m.push(&m.runs[i], p, e)
@@ -108,7 +109,7 @@ func (m *Memory) Add(queue uint64, e *Entry, before int64, hint uint32) uint32 {
 	}
 	p, fits := pack(e, e.Base, m.origin)
 	if !fits {
-		panic(fmt.Sprintf("index %d lies 2^32 entries behind %d in segment %d", e.Index, m.origin, m.sequence))
+		panic(fmt.Sprintf("index %d is at least 2^32 entries after %d in segment %d", e.Index, m.origin, m.sequence))
 	}
 	r.block = m.allocate(firstBlock)
 	i = uint32(len(m.runs))
@@ -131,7 +132,7 @@ func (m *Memory) push(r *memoryRun, p packed, e *Entry) {
 	r.MaxTime = max(r.MaxTime, e.MaxTime)
 }
 
-// addBlock puts the n-th block of a run into its table, which moves to twice the room when it is full.
+// addBlock sets the n-th block in a run's table, doubling the table when it is full.
 func (m *Memory) addBlock(r *memoryRun, n int, block uint32) {
 	if n == int(r.room) {
 		table, room := uint32(len(m.tables)), max(2*r.room, 2)
@@ -142,7 +143,7 @@ func (m *Memory) addBlock(r *memoryRun, n int, block uint32) {
 	m.tables[int(r.table)+n] = block
 }
 
-// Tick records that the entry at index has this log time. The caller holds guard's write side.
+// Tick records the log time of the entry at index. The caller holds guard's write lock.
 func (m *Memory) Tick(index uint64, time int64) {
 	if n := len(m.moments); n == 0 || m.moments[n-1].Time != time {
 		m.moments = append(m.moments, Moment{index, time})
@@ -174,7 +175,7 @@ func (m *Memory) allocate(n int) uint32 {
 	if len(m.chunks) == 0 || m.used+n > len(m.chunks[len(m.chunks)-1]) {
 		size := chunkEntries
 		if len(m.chunks) == 0 {
-			size = chunkEntries / 16 // a log that nobody writes to stays small
+			size = chunkEntries / 16 // keep an idle log small
 		}
 		m.chunks = append(m.chunks, make([]packed, size))
 		m.used = 0

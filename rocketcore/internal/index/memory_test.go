@@ -6,7 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestLongRuns gives a queue as many entries as a segment of single small messages has, with another queue's between them.
+// TestLongRuns gives a queue as many entries as a segment of small single messages holds, interleaved with another
+// queue's.
 func TestLongRuns(t *testing.T) {
 	const long, every = 300_000, 1000
 	s := openSet(t, vfs.NewMemory(), newModel())

@@ -6,10 +6,11 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// fanout is how many files a merged file covers. The row of a merged file says in its lowest bits which of them hold the queue.
+// fanout is the number of files that a merged file covers. The low bits of a merged file's row are a bitmap of the
+// children that hold the queue.
 const fanout = 16
 
-const maxLevel = 15 // 16^16 is more than the numbers there are
+const maxLevel = 15 // enough for every 64-bit segment number
 
 // parent names the merged file that covers n.
 func (n Name) parent() Name { return Name{n.Level + 1, n.Number / fanout} }
@@ -43,7 +44,7 @@ func writeMerged(fs vfs.FS, dir string, uid [16]byte, name Name, children []*fil
 	for {
 		r, more, err := mergeNext(cursors)
 		if err != nil {
-			_ = w.abort() // the first error is the one that counts
+			_ = w.abort() // report the first error
 			return err
 		}
 		if !more {
@@ -56,7 +57,7 @@ func writeMerged(fs vfs.FS, dir string, uid [16]byte, name Name, children []*fil
 	return w.commit()
 }
 
-// mergeNext joins all runs of the smallest queue that the cursors stand at.
+// mergeNext joins all runs of the lowest queue ID at the cursors.
 func mergeNext(cursors []*runCursor) (Run, bool, error) {
 	queue, any := uint64(math.MaxUint64), false
 	for _, c := range cursors {
@@ -102,7 +103,7 @@ func join(a, b Run) Run {
 	return a
 }
 
-// runCursor walks the runs of a file, block by block, past the cache: a merge reads each of them once.
+// runCursor iterates over the runs of a file, bypassing the cache because a merge reads each block once.
 type runCursor struct {
 	file  *file
 	bit   uint32

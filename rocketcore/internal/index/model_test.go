@@ -15,8 +15,7 @@ import (
 
 var testUID = [16]byte{1, 2, 3}
 
-// model is a log that only keeps what an index would say of it. It is what the index is compared with, and what it is
-// rebuilt from.
+// model is a log reduced to its index data. The index is compared with it and rebuilt from it.
 type model struct {
 	mu       sync.Mutex
 	rebuilds []uint64 // segments
@@ -76,8 +75,8 @@ func (l *model) fill(r *rand.Rand, sequence uint64, n, queues int, m *Memory) {
 	l.segments = append(l.segments, seg)
 }
 
-// rebuild is Config.Rebuild: it knows where a queue's entries lie but takes their offsets from later segments, as a scan of a
-// log must.
+// rebuild implements Config.Rebuild. Like a scan of the log, it knows the locations of a queue's entries but derives
+// their offsets from later segments.
 func (l *model) rebuild(set func() *Set) func(Segment, uint64) (*Memory, error) {
 	return func(s Segment, until uint64) (*Memory, error) {
 		all, ends, moments := l.within(s, until)
@@ -115,7 +114,7 @@ type queued struct {
 	queue uint64
 }
 
-// within copies what lies in a segment, in the order of the log.
+// within copies a segment's entries, in log order.
 func (l *model) within(s Segment, until uint64) (all []queued, ends map[uint64]int64, moments []Moment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,7 +135,7 @@ func (l *model) within(s Segment, until uint64) (all []queued, ends map[uint64]i
 	return all, maps.Clone(l.ends), moments
 }
 
-// check compares everything that the set says with the model, from segment lowest on.
+// check compares all lookups in the set with the model, from segment lowest on.
 func (l *model) check(t *testing.T, s *Set, lowest uint64) {
 	t.Helper()
 	for q, list := range l.entries {

@@ -9,10 +9,10 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// logFile names the log of which the files are.
+// logFile is the file that identifies the log to which the index files belong.
 const logFile = "log"
 
-// Reset forgets everything and removes all files, because the log has become another one. BelongTo and Reconcile have to follow.
+// Reset drops all state and removes all files, because the log was replaced. BelongTo and Reconcile must follow.
 func (s *Set) Reset() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -25,7 +25,8 @@ func (s *Set) Reset() error {
 	s.states, s.merged, s.ready, s.junk = nil, map[Name]bool{}, false, nil
 	s.resets++
 	s.refresh()
-	// The worker would come too late: the segments of the other log have the same numbers, and Reconcile would take these files for theirs.
+	// Remove the files now rather than in the worker: the new log's segments have the same numbers, so Reconcile would
+	// accept these files.
 	return s.removeFiles()
 }
 
@@ -36,7 +37,7 @@ func (s *Set) removeFiles() error {
 	}
 	for _, file := range files {
 		if file == logFile {
-			continue // until there is another: the others may come back when the power goes
+			continue // kept until it is replaced: a power loss may restore the removed files
 		}
 		if err := s.cfg.FS.Remove(path.Join(s.cfg.Dir, file)); err != nil && !errors.Is(err, vfs.ErrNotExist) {
 			return err
@@ -45,8 +46,9 @@ func (s *Set) removeFiles() error {
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
-// BelongTo says of which log the index is, before Reconcile tells its segments. Files of another are removed: a snapshot replaced that one, and
-// the node stopped before Reset. Files that do not say whose they are were made before they did, and are believed.
+// BelongTo records the log that the index belongs to, and must be called before Reconcile. It removes the files of a
+// different log, which remain if a snapshot replaced that log and the node stopped before Reset. Legacy files without a
+// log ID are trusted.
 func (s *Set) BelongTo(log string) error {
 	owner, err := s.Owner()
 	if err != nil || owner == log {
@@ -60,7 +62,7 @@ func (s *Set) BelongTo(log string) error {
 	return vfs.WriteFile(s.cfg.FS, path.Join(s.cfg.Dir, logFile), []byte(log))
 }
 
-// Owner is the log that BelongTo has recorded last, "" if there is none.
+// Owner returns the log last recorded by BelongTo, or "".
 func (s *Set) Owner() (string, error) {
 	const longest = 4 << 10
 	owner, err := vfs.ReadFile(s.cfg.FS, path.Join(s.cfg.Dir, logFile), longest)
@@ -70,13 +72,13 @@ func (s *Set) Owner() (string, error) {
 	return string(owner), err
 }
 
-// Reconcile tells the segments that the log has, after Open or Reset. Covered is the last index that had been applied before
-// the first Begin. What is in memory for segments that are gone is forgotten, files of others are removed, and what has
-// neither memory nor file is rebuilt, in the background or by who needs it first; only the head of a segment that is still
-// written is rebuilt before it returns. Begin and Seal may run meanwhile.
+// Reconcile synchronizes the index with the log's segments, after Open or Reset. covered is the last index applied
+// before the first Begin. It drops the memory and files of deleted segments. A segment with neither memory nor file is
+// rebuilt in the background or on first use; only the start of the active segment is rebuilt before Reconcile returns.
+// Begin and Seal may run concurrently.
 //
-// A sidecar on disk counts only if no entry of its segment was applied since Open: after a power loss a log may have gone on
-// differently, and such a segment gets a new one.
+// An existing sidecar is used only if no entry of its segment was applied since Open. After a power loss the log may
+// have diverged, so such a segment gets a new sidecar.
 func (s *Set) Reconcile(segments []Segment, covered uint64) error {
 	files, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
@@ -113,7 +115,7 @@ func (s *Set) Reconcile(segments []Segment, covered uint64) error {
 			states = append(states, st)
 		}
 	}
-	for _, st := range s.states { // made since the list was taken
+	for _, st := range s.states { // created after the list was taken
 		if st.Sequence > newest {
 			states = append(states, st)
 			fresh[st.Sequence] = true
@@ -137,7 +139,7 @@ func (s *Set) Reconcile(segments []Segment, covered uint64) error {
 	return nil
 }
 
-// flyingFile says that a file is being written at the moment. The caller holds mu.
+// flyingFile reports whether a file is being written. The caller holds mu.
 func (s *Set) flyingFile(file string) bool {
 	for n := range s.flying {
 		if file == n.file()+temporary {
@@ -147,7 +149,8 @@ func (s *Set) flyingFile(file string) bool {
 	return false
 }
 
-// fillHeads rebuilds what the newest segments lack at their beginning. The caller holds mu, which is released meanwhile.
+// fillHeads rebuilds the missing start of the index of the newest segments. The caller holds mu, which is released
+// during the rebuild.
 func (s *Set) fillHeads(covered uint64) error {
 	for _, st := range slices.Clone(s.states) {
 		if st.Closed || st.sidecar || len(st.parts) > 0 && st.parts[0].from <= st.First {

@@ -6,8 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestEntriesOfARenewedFile asks for the entries of a run that was found before the file was made anew with less in it: what is
-// left is found at its number, what is not stands there as entries without records, and the bytes add up.
+// TestEntriesOfRenewedFile reads the entries of a run that was found before the file was rebuilt with fewer entries.
+// Remaining entries keep their numbers, removed ones appear as entries without records, and the bytes add up.
 func TestEntriesOfARenewedFile(t *testing.T) {
 	fs := vfs.NewMemory()
 	if err := fs.MkdirAll("index"); err != nil {
@@ -33,7 +33,7 @@ func TestEntriesOfARenewedFile(t *testing.T) {
 	if err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	found.file = 1 << 60 // of an opening that is over
+	found.file = 1 << 60 // the ID of a file that has been closed
 	for _, left := range []int{0, 4, 9, 10} {
 		f := write(left)
 		for at := range 10 {

@@ -8,11 +8,12 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestReset: the files of another log don't count, although none is removed yet when the segments that took their place are told.
+// TestReset checks that the files of a replaced log are not used, even if the worker has not run before the new
+// segments are reconciled.
 func TestReset(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) { // where the worker waits for its turn
+	bubble.Test(t, func(t *testing.T) { // in a bubble, the worker does not run until the test blocks
 		r, log, next := rand.New(rand.NewPCG(1, 2)), newModel(), newModel()
-		for sequence := uint64(1); sequence <= 17; sequence++ { // of which the first get a merged file
+		for sequence := uint64(1); sequence <= 17; sequence++ { // the first ones get a merged file
 			log.fill(r, sequence, 3, 4, nil)
 			next.fill(r, sequence, 3, 4, nil)
 		}
@@ -34,7 +35,8 @@ func TestReset(t *testing.T) {
 	})
 }
 
-// TestBelongTo: files of another log go, also when a crash came between, and what has none says so.
+// TestBelongTo checks that the files of another log are removed, also after a crash, and that an index without a log ID
+// gets one.
 func TestBelongTo(t *testing.T) {
 	fs, l := vfs.NewMemory(), newModel()
 	l.fill(rand.New(rand.NewPCG(1, 2)), 1, 3, 4, nil)
@@ -43,7 +45,7 @@ func TestBelongTo(t *testing.T) {
 		rebuilds int
 	}{{"", 1}, {"1", 1}, {"1", 1}, {"2", 2}, {"2", 2}} {
 		s := openSet(t, fs, l)
-		if c.log != "" { // earlier programs did not say
+		if c.log != "" { // legacy indexes have no log ID
 			if err := s.BelongTo(c.log); err != nil {
 				t.Fatal(err)
 			}

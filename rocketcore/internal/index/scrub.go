@@ -6,7 +6,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// verifyBlocks checks the checksum of every block of a file, and that it covers the segment of, unless that is nil.
+// verifyBlocks verifies the checksum of every block of a file and, unless of is nil, that the file covers that segment.
 func verifyBlocks(fs vfs.FS, cfg *Config, n Name, of *Segment) error {
 	f, err := openFile(fs, cfg.Dir, cfg.UID, n, newBlockCache(blockBytes))
 	if err != nil {
@@ -14,7 +14,7 @@ func verifyBlocks(fs vfs.FS, cfg *Config, n Name, of *Segment) error {
 	}
 	defer f.close()
 	if of != nil && (f.head.first != of.First || f.head.last != of.Last) {
-		return f.damaged("it covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, of.First, of.Last)
+		return f.damaged("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, of.First, of.Last)
 	}
 	for i := range f.head.blocks() {
 		if _, err := f.read(i); err != nil {
@@ -57,8 +57,8 @@ func (s *Set) inUse(n Name) bool {
 	return st != nil && st.sidecar
 }
 
-// Verify reads a segment's file of keys through fs. After a copy from another replica it may be that of an earlier
-// segment with the same number.
+// Verify checks a segment's key file through fs. After a snapshot from another replica, the file may belong to an
+// earlier segment with the same number.
 func (k *KeyFiles) Verify(fs vfs.FS, s Segment) error {
 	return verifyBlocks(fs, &k.cfg, KeysName(s.Sequence), &s)
 }

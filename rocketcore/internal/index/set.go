@@ -13,48 +13,49 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Config says which index to open. All fields but Logger are needed.
+// Config describes the index to open. All fields except Logger are required.
 type Config struct {
 	FS  vfs.FS
-	Dir string // made if it is missing; nothing else may be in it
+	Dir string // created if missing; must contain no other files
 	UID [16]byte
-	// CacheBytes bounds the blocks in memory, Files the open files.
+	// CacheBytes is the size of the block cache, and Files is the maximum number of open files.
 	CacheBytes int64
 	Files      int
-	// RecordKeys is how many keys of a record are in files of keys. They note it.
+	// RecordKeys is the number of keys per record that key files index. It is stored in their headers.
 	RecordKeys uint64
-	// Rebuild makes the index of a segment from the log: of all its entries if until is 0, otherwise of those below until. The
-	// segment's range is that which Seal or Reconcile gave. It may call Visit for later segments.
+	// Rebuild builds the index of a segment from the log: of all its entries if until is 0, and otherwise of those
+	// below until. The segment's range is the one given to Seal or Reconcile. Rebuild may call Visit for later
+	// segments.
 	Rebuild func(s Segment, until uint64) (*Memory, error)
 	Logger  *slog.Logger
 }
 
-// Segment is what the index has to know of one.
+// Segment describes a log segment.
 type Segment struct {
 	Sequence    uint64
-	First, Last uint64 // indexes of the log; Last < First: no entry
+	First, Last uint64 // log indexes; Last < First if it is empty
 	Closed      bool
 }
 
-// Set is the index of all segments of a log. Its methods may be called from any goroutine.
+// Set is the index of all segments of a log. It is safe for concurrent use.
 type Set struct {
 	cfg   Config
 	cache *blockCache
 	files *files
 
-	mu     sync.Mutex // guards what follows; held for moments, never across a file or another lock
+	mu     sync.Mutex // guards the fields below; never held during I/O or while taking another lock
 	states []*state   // ascending by sequence
 	merged map[Name]bool
 	junk   []string // files to be removed
 	flying map[Name]*flight
-	failed map[Name]bool // whose making failed, until the next attempt
+	failed map[Name]bool // files whose build failed, until the next attempt
 	ready  bool          // Reconcile was called
 	resets int           // counts Resets
 	busy   bool          // the worker has something to do
 	quiet  chan struct{} // closed when busy ends
 	closed bool
 
-	tops atomic.Pointer[[]top] // what Visit walks, ascending; replaced as a whole
+	tops atomic.Pointer[[]top] // roots for Visit, ascending; copy-on-write
 
 	wake   notify.Signal
 	stop   chan struct{}
@@ -63,26 +64,25 @@ type Set struct {
 	rebuilt atomic.Int64
 }
 
-// state is one segment's.
+// state is the index state of one segment.
 type state struct {
 	Segment
-	parts   []*Memory // in order of indexes; empty once the sidecar stands
+	parts   []*Memory // in log order; empty once the sidecar exists
 	sidecar bool
 }
 
-// complete says that one Memory has all of a closed segment.
+// complete reports whether a single Memory covers the whole segment.
 func (st *state) complete() bool {
 	return len(st.parts) == 1 && st.parts[0].from <= st.First
 }
 
-// top is where a walk begins: a merged file, or a leaf.
+// top is a root of a walk: a merged file or a leaf.
 type top struct {
 	merged Name // Level 0: leaf
 	leaf   Leaf
 }
 
-// Open opens an index. It lists the directory and reads no file. Until Reconcile is called, no segment but those that Begin
-// made is known.
+// Open opens an index without reading any file. Until Reconcile is called, only the segments passed to Begin are known.
 func Open(cfg Config) (*Set, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -119,8 +119,8 @@ func (s *Set) Close() error {
 	return nil
 }
 
-// Begin makes the Memory for the entries of a segment from index from on. Guard is the read side of the lock that the owner
-// holds when it adds.
+// Begin creates the Memory for a segment's entries starting at index from. guard is the read side of the lock that the
+// owner holds while adding.
 func (s *Set) Begin(sequence, from uint64, guard sync.Locker) *Memory {
 	m := newMemory(sequence, from, guard)
 	s.mu.Lock()
@@ -136,7 +136,7 @@ func (s *Set) Begin(sequence, from uint64, guard sync.Locker) *Memory {
 	return m
 }
 
-// NewMemory makes a Memory that no segment has, for Rebuild.
+// NewMemory returns a Memory that is not part of any Set, for Rebuild.
 func NewMemory(sequence, from uint64) *Memory { return newMemory(sequence, from, noLock{}) }
 
 type noLock struct{}
@@ -144,13 +144,13 @@ type noLock struct{}
 func (noLock) Lock()   {}
 func (noLock) Unlock() {}
 
-// Seal says that a segment holds the entries first..last for good, and that nothing will be added to its Memory. Its sidecar
-// is written in the background.
+// Seal marks a segment as closed with the entries first..last. Nothing may be added to its Memory afterwards. Its
+// sidecar is written in the background.
 func (s *Set) Seal(sequence, first, last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.state(sequence)
-	if st == nil { // it holds nothing that was applied here
+	if st == nil { // none of its entries was applied here
 		return
 	}
 	st.Segment = Segment{sequence, first, last, true}
@@ -158,13 +158,13 @@ func (s *Set) Seal(sequence, first, last uint64) {
 	s.nudge()
 }
 
-// covers says that a merged file has a segment that still stands.
+// covers reports whether a file covers any existing segment.
 func (s *Set) covers(n Name) bool {
 	first, last := n.segments()
 	return slices.ContainsFunc(s.states, func(st *state) bool { return first <= st.Sequence && st.Sequence <= last })
 }
 
-// Drop forgets the segments below sequence, but those that are kept, and removes their files.
+// Drop deletes the index of the segments below sequence, except those in kept.
 func (s *Set) Drop(sequence uint64, kept map[uint64]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,8 +192,8 @@ func (s *Set) Drop(sequence uint64, kept map[uint64]bool) {
 	s.nudge()
 }
 
-// Renew makes a segment's sidecar again, because the log has less of the segment than before. Until that is done, and if it
-// fails, the old one serves: it has everything that the new one has.
+// Renew rebuilds a segment's sidecar after packing has removed part of the segment. Until that succeeds, the old
+// sidecar is used, which is a superset of the new one.
 func (s *Set) Renew(sequence uint64) error {
 	n := Name{0, sequence}
 	err := s.once(n, func() error { return s.makeSidecar(sequence, true) })
@@ -203,7 +203,7 @@ func (s *Set) Renew(sequence uint64) error {
 	return err
 }
 
-// stands says that a segment is part of the index.
+// hasSegment reports whether a segment is part of the index.
 func (s *Set) stands(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -219,7 +219,7 @@ func (s *Set) state(sequence uint64) *state {
 	return s.states[i]
 }
 
-// refresh works out tops. The caller holds mu.
+// refresh recomputes tops. The caller holds mu.
 func (s *Set) refresh() {
 	var tops []top
 	var leaves []Leaf
@@ -242,7 +242,7 @@ func (s *Set) refresh() {
 func (s *Set) leavesOf(out []Leaf, st *state) []Leaf {
 	whole := len(st.parts) > 0 && st.parts[0].from <= st.First
 	if st.sidecar || st.Closed && !whole {
-		return append(out, Leaf{set: s, sequence: st.Sequence}) // what is missing will be rebuilt
+		return append(out, Leaf{set: s, sequence: st.Sequence}) // a missing sidecar is rebuilt on use
 	}
 	for _, m := range st.parts {
 		out = append(out, Leaf{set: s, memory: m, sequence: st.Sequence})
@@ -276,7 +276,7 @@ func (s *Set) widest(i int) (Name, int) {
 	return best, covered
 }
 
-// Durable says that a segment has a sidecar, or is gone: its Memory need not be kept in a checkpoint.
+// Durable reports whether a segment has a sidecar or was deleted, so that its Memory need not be checkpointed.
 func (s *Set) Durable(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -284,7 +284,7 @@ func (s *Set) Durable(sequence uint64) bool {
 	return st == nil || st.sidecar
 }
 
-// Segments returns what the index knows, in order.
+// Segments returns the indexed segments, in order.
 func (s *Set) Segments() []Segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,7 +295,8 @@ func (s *Set) Segments() []Segment {
 	return out
 }
 
-// Leaf returns the leaves of a segment, in order of indexes: one, but for a segment whose beginning is being rebuilt.
+// Leaf returns the leaves of a segment in log order. There is one, unless the start of the segment's index was rebuilt
+// separately.
 func (s *Set) Leaf(sequence uint64) ([]Leaf, error) {
 	var out []Leaf
 	for _, t := range *s.tops.Load() {

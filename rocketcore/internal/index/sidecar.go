@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// writeSidecar writes the sidecar of a segment whose entries first..last m covers. m must not change any more.
+// writeSidecar writes the sidecar of a segment from m, which covers its entries first..last and must no longer change.
 func writeSidecar(fs vfs.FS, dir string, uid [16]byte, m *Memory, first, last uint64) error {
 	w, err := newWriter(fs, dir, header{
 		name: Name{0, m.sequence}, uid: uid, first: first, last: last, origin: m.origin,
@@ -59,7 +59,7 @@ func (m *Memory) sorted() []int {
 	return order
 }
 
-// firstKeys gathers the first key of every block of runs.
+// firstKeys collects the first key of every block of runs.
 type firstKeys struct {
 	keys []firstKey
 	n    int

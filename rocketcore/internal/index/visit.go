@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// Visit walks a queue's runs that end beyond offset after, in order, and calls visit for those that want (which may be nil)
-// accepts; it is asked of the rows of merged files too, so it must accept a row if it accepts any run inside. Visit's result
-// says whether to go on.
+// Visit calls visit, in order, for a queue's runs that end beyond offset after and that want accepts, until visit
+// returns false. want may be nil. It is also called for the rows of merged files, so it must accept a row if it would
+// accept any run that the row summarizes.
 func (s *Set) Visit(queue uint64, after int64, want func(Run) bool, visit func(Leaf, Run) (bool, error)) error {
 	w := walk{set: s, queue: queue, after: after, want: want, visit: visit}
 	tops := *s.tops.Load()
@@ -18,7 +18,8 @@ func (s *Set) Visit(queue uint64, after int64, want func(Run) bool, visit func(L
 	return w.all(tops[begin:])
 }
 
-// VisitBeyond is Visit for segments above sequence only. It reads no file that covers others, so that a rebuild can use it.
+// VisitBeyond is Visit for segments above sequence only. It reads no file that covers other segments, so a rebuild can
+// use it.
 func (s *Set) VisitBeyond(sequence, queue uint64, visit func(Leaf, Run) (bool, error)) error {
 	w := walk{set: s, queue: queue, after: math.MinInt64, visit: visit, bounded: true, beyond: sequence}
 	return w.all(*s.tops.Load())
@@ -34,13 +35,13 @@ type walk struct {
 	beyond  uint64
 }
 
-// begin finds the top to begin with: from the newest back to the one that holds after, because most readers are near the end.
+// begin finds the top that holds after. It searches from the newest, because most readers are near the end.
 func (w *walk) begin(tops []top) (int, error) {
 	for i := len(tops) - 1; i > 0; i-- {
 		r, ok, err := w.find(tops[i], w.after)
 		if err != nil && !errors.Is(err, errGone) {
 			if tops[i].merged.Level > 0 {
-				return 0, nil // it can't be mended at the moment: do without it
+				return 0, nil // it cannot be rebuilt now: start from the beginning
 			}
 			return 0, err
 		}
@@ -86,7 +87,7 @@ func (w *walk) leaf(l Leaf) (bool, error) {
 	for after := w.after; ; {
 		r, ok, err := l.Find(w.queue, after)
 		if errors.Is(err, errGone) || err == nil && !ok {
-			return true, nil // dropped meanwhile: the queue's start lies beyond it
+			return true, nil // dropped concurrently: the queue starts after it
 		}
 		if err != nil {
 			return false, err
@@ -113,7 +114,7 @@ func (w *walk) visitMerged(n Name) (bool, error) {
 		}
 		if err == nil {
 			children = r
-		} // else it can't be mended at the moment: all children are asked
+		} // otherwise it cannot be rebuilt now: search all children
 	}
 	for i := range fanout {
 		if children.first&(1<<i) == 0 {
@@ -123,7 +124,7 @@ func (w *walk) visitMerged(n Name) (bool, error) {
 		t := top{merged: child}
 		if child.Level == 0 {
 			if !w.set.stands(child.Number) {
-				continue // dropped since the merged file was made
+				continue // dropped since the merged file was written
 			}
 			t = top{leaf: Leaf{set: w.set, sequence: child.Number}}
 		}

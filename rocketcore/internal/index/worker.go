@@ -11,29 +11,29 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// errGone says that a file covers no segment that still stands.
+// errGone means that all segments that a file covers were dropped.
 var errGone = errors.New("the segments were dropped")
 
-// IsGone says that an error means no more than that a segment was dropped meanwhile.
+// IsGone reports whether an error only means that a segment was dropped concurrently.
 func IsGone(err error) bool { return errors.Is(err, errGone) }
 
-// ErrClosed says that the set is closed.
+// ErrClosed means that the set is closed.
 var ErrClosed = errors.New("the index is closed")
 
-// How long the worker waits after a failure before it tries again, at first and at most.
+// Initial and maximum backoff of the worker after a failure.
 const (
 	firstRetry = 5 * time.Second
 	lastRetry  = 5 * time.Minute
 )
 
-// flight is one making of a file, or its removal; those who need it meanwhile wait for it.
+// flight is a build or removal of a file in progress. Other users of the file wait for it.
 type flight struct {
 	done    chan struct{}
 	err     error
 	removal bool
 }
 
-// with calls use with an open file. A damaged file is made again, once, and use is called anew.
+// with calls use with an open file. If the file is corrupt, it is rebuilt once and use is retried.
 func (s *Set) with(n Name, use func(*file) error) error {
 	for attempt := 0; ; attempt++ {
 		f, err := s.files.get(n, s.open)
@@ -56,7 +56,7 @@ func (s *Set) with(n Name, use func(*file) error) error {
 	}
 }
 
-// needed says that a file covers a segment that still stands.
+// needed reports whether a file covers an existing segment.
 func (s *Set) needed(n Name) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,8 @@ func (s *Set) open(n Name) (*file, error) {
 	return openFile(s.cfg.FS, s.cfg.Dir, s.cfg.UID, n, s.cache)
 }
 
-// repair makes a file again, if it covers something still: who began to read before segments were dropped finds their files missing.
+// repair rebuilds a file unless all its segments were dropped, in which case a concurrent reader is expected to find it
+// missing.
 func (s *Set) repair(n Name, cause error) error {
 	return s.once(n, func() error {
 		if !s.needed(n) {
@@ -96,7 +97,7 @@ func (s *Set) exists(file string) bool {
 	return err == nil
 }
 
-// once runs job for a file unless somebody does already; then it waits for that one's result.
+// once runs job for a file. If a job for that file is already running, it waits for that job's result instead.
 func (s *Set) once(n Name, job func() error) error {
 	s.mu.Lock()
 	for f := s.flying[n]; f != nil; f = s.flying[n] {
@@ -125,7 +126,8 @@ func (s *Set) once(n Name, job func() error) error {
 	return f.err
 }
 
-// makeSidecar writes a segment's sidecar, from memory if that has all of it and anew is false.
+// makeSidecar writes a segment's sidecar, from memory if that is complete and rebuild is false, and otherwise from the
+// log.
 func (s *Set) makeSidecar(sequence uint64, anew bool) error {
 	s.mu.Lock()
 	st := s.state(sequence)
@@ -154,7 +156,7 @@ func (s *Set) makeSidecar(sequence uint64, anew bool) error {
 		return errGone
 	}
 	if err != nil {
-		st.sidecar, st.parts = false, []*Memory{m} // which readers use from now on, until the next attempt succeeds
+		st.sidecar, st.parts = false, []*Memory{m} // readers use m until a later attempt succeeds
 		s.refresh()
 		return fmt.Errorf("write the index of segment %d: %w", sequence, err)
 	}
@@ -163,7 +165,7 @@ func (s *Set) makeSidecar(sequence uint64, anew bool) error {
 	return nil
 }
 
-// makeMerged makes a merged file from the files below it.
+// makeMerged builds a merged file from its children.
 func (s *Set) makeMerged(n Name) error {
 	for attempt := 0; ; attempt++ {
 		err := s.merge(n)
@@ -224,7 +226,7 @@ func (s *Set) nudge() {
 	s.wake.Notify()
 }
 
-// Settle waits until the worker has nothing left to do, or has failed and waits to try again.
+// Settle waits until the worker is idle or is backing off after a failure.
 func (s *Set) Settle(ctx context.Context) error {
 	s.mu.Lock()
 	quiet, busy := s.quiet, s.busy
@@ -270,7 +272,7 @@ func (s *Set) work() {
 				delay = firstRetry
 				continue
 			}
-			s.cfg.Logger.Error("an index file can't be made; it is tried again", "file", n.file(), "after", delay, "err", err)
+			s.cfg.Logger.Error("cannot build index file, will retry", "file", n.file(), "after", delay, "err", err)
 			s.mu.Lock()
 			s.failed[n] = true
 			s.mu.Unlock()
@@ -291,8 +293,8 @@ func (s *Set) rest() {
 	}
 }
 
-// next picks the worker's next job and the file it makes; nil if there is none. First comes what gives space back, then
-// sidecars, oldest first, then merged files, lowest first.
+// next returns the worker's next job and its file, or nil if there is none. Removals come first, then sidecars from the
+// oldest, then merged files from the lowest level.
 func (s *Set) next() (func() error, Name) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -317,7 +319,7 @@ func (s *Set) next() (func() error, Name) {
 	return nil, Name{}
 }
 
-// nextMerged finds a merged file that is missing although all below it stands. The caller holds mu.
+// nextMerged finds a missing merged file whose children all exist. The caller holds mu.
 func (s *Set) nextMerged() (Name, bool) {
 	for i := 0; i < len(s.states); {
 		name := Name{0, s.states[i].Sequence}.parent()
@@ -347,7 +349,8 @@ func (s *Set) nextMerged() (Name, bool) {
 	return Name{}, false
 }
 
-// settled says that all segments from states[i] on that a merged file covers have sidecars, and that later segments exist.
+// settled reports whether all segments from states[i] on that a merged file covers have sidecars, and later segments
+// exist.
 func (s *Set) settled(merged Name, i int) bool {
 	_, last := merged.segments()
 	for ; i < len(s.states) && s.states[i].Sequence <= last; i++ {
@@ -358,7 +361,8 @@ func (s *Set) settled(merged Name, i int) bool {
 	return i < len(s.states)
 }
 
-// mergeable says that every child of a merged file of level 2 or more stands, or covers no segment, and that later segments exist.
+// mergeable reports whether every child of a merged file of level 2 or more exists or covers no segment, and later
+// segments exist.
 func (s *Set) mergeable(n Name) bool {
 	_, last := n.segments()
 	if newest := s.states[len(s.states)-1].Sequence; newest <= last {
@@ -372,7 +376,7 @@ func (s *Set) mergeable(n Name) bool {
 	return true
 }
 
-// remove deletes files that nothing refers to; one that can't be deleted is left for the next start.
+// remove deletes unreferenced files. A file that cannot be deleted is left for the next start.
 func (s *Set) remove(names []string) {
 	for _, file := range names {
 		n, _ := parseName(strings.TrimSuffix(file, temporary))
@@ -382,7 +386,7 @@ func (s *Set) remove(names []string) {
 		}
 		err := s.cfg.FS.Remove(path.Join(s.cfg.Dir, file))
 		if err != nil && !errors.Is(err, vfs.ErrNotExist) {
-			s.cfg.Logger.Warn("an index file can't be removed", "file", file, "err", err)
+			s.cfg.Logger.Warn("cannot remove index file", "file", file, "err", err)
 		}
 		s.mu.Lock()
 		delete(s.flying, n)
@@ -390,11 +394,11 @@ func (s *Set) remove(names []string) {
 		close(f.done)
 	}
 	if err := s.cfg.FS.SyncDir(s.cfg.Dir); err != nil {
-		s.cfg.Logger.Warn("the index directory can't be synced", "err", err)
+		s.cfg.Logger.Warn("cannot sync index directory", "err", err)
 	}
 }
 
-// startRemoval keeps others from making a file while it is removed; nil if one of that name has come into use meanwhile.
+// startRemoval blocks builds of a file during its removal. It returns nil if the file has come into use again.
 func (s *Set) startRemoval(n Name, file string) *flight {
 	s.mu.Lock()
 	defer s.mu.Unlock()

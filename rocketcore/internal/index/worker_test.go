@@ -7,7 +7,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A reader has a damaged sidecar made again, and retention drops the segment before the reader has opened the new file.
+// A reader triggers the rebuild of a corrupt sidecar, and retention drops the segment before the reader opens the new
+// file.
 func TestSegmentDroppedRightAfterItsRepair(t *testing.T) {
 	s, err := Open(Config{FS: vfs.NewMemory(), Dir: "shard/index", UID: testUID, CacheBytes: 1 << 20, Files: 20,
 		Rebuild: func(g Segment, _ uint64) (*Memory, error) { return NewMemory(g.Sequence, g.First), nil }})
@@ -21,7 +22,7 @@ func TestSegmentDroppedRightAfterItsRepair(t *testing.T) {
 		if looks++; looks == 2 {
 			s.Drop(2, nil)
 		}
-		return f.damaged("it is missing")
+		return f.damaged(reasonMissing)
 	})
 	if !IsGone(err) || looks != 2 {
 		t.Errorf("after %d looks: %v, want that the segment is gone", looks, err)

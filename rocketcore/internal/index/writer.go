@@ -10,7 +10,7 @@ import (
 
 const temporary = ".tmp"
 
-// writer makes one index file: sections in order, rows in order, then commit. Until commit, the file has a temporary name.
+// writer writes one index file: sections and rows in order, then commit. The file has a temporary name until commit.
 type writer struct {
 	fs   vfs.FS
 	dir  string
@@ -19,7 +19,7 @@ type writer struct {
 	seed uint32
 
 	buf     []byte // whole blocks that are not written yet
-	written uint64 // blocks that are
+	written uint64 // number of blocks written
 	block   []byte // being filled, nil between sections
 	used    int    // of block
 	err     error
@@ -38,7 +38,7 @@ func newWriter(fs vfs.FS, dir string, h header) (*writer, error) {
 	}, nil
 }
 
-// begin ends the section before and starts one.
+// begin ends the current section and starts a new one.
 func (w *writer) begin(kind uint32) {
 	w.seal()
 	w.head.sections = append(w.head.sections, section{kind: kind, bytes: rowBytes(kind), block: w.next()})
@@ -47,7 +47,7 @@ func (w *writer) begin(kind uint32) {
 // next is the number of the next block.
 func (w *writer) next() uint64 { return w.written + uint64(len(w.buf)/blockBytes) }
 
-// row returns the room of the section's next row.
+// row returns the buffer for the section's next row.
 func (w *writer) row() []byte {
 	s := &w.head.sections[len(w.head.sections)-1]
 	size := int(s.bytes)
@@ -86,7 +86,7 @@ func (w *writer) flush() {
 	w.buf = w.buf[:0]
 }
 
-// commit writes what is left and the header, and gives the file its name. When it returns without error, all is durable.
+// commit writes the remaining blocks and the header, and renames the file. On success, the file is durable.
 func (w *writer) commit() error {
 	w.seal()
 	w.flush()
@@ -112,7 +112,7 @@ func (w *writer) commit() error {
 	return w.fs.SyncDir(w.dir)
 }
 
-// abort gives up.
+// abort closes and removes the temporary file.
 func (w *writer) abort() error {
 	return errors.Join(w.file.Close(), w.fs.Remove(path.Join(w.dir, w.head.name.file()+temporary)))
 }

@@ -10,26 +10,26 @@ import (
 )
 
 const (
-	// findRows is how many rows are fetched in one go.
+	// findRows is the number of rows fetched at a time.
 	findRows = 64
-	// scanRows bounds the rows that a search of the log itself keeps, of one segment.
+	// scanRows limits the matches that a scan of the log keeps per segment.
 	scanRows = 4096
 )
 
-// Search looks for batches with a key of a topic, at positions below Below.
+// Search is a query for a topic's batches with a key, at positions below Below.
 type Search struct {
 	Topic message.TopicID
 	Key   string
 	Below message.Position
-	// Visit is told of each batch that may have the key, the latest first: the number of its queue, and the position of its first record.
-	// It returns false when that is enough.
+	// Visit is called for each batch that may have the key, newest first, with its queue number and the position of its
+	// first record. It returns false to stop.
 	Visit func(queue int32, at message.Position) (more bool, err error)
-	// Broken is told of damage in the log, behind which nothing can be found.
+	// Broken is called for corruption in the log, which hides the keys after it.
 	Broken func(error)
 }
 
-// Find looks at what a segment has, and says whether to go on with the segment before it. Nothing is missed of what CatchUp has gathered,
-// and what has come since is looked for in the log.
+// Find searches a segment and reports whether to continue with the previous segment. It uses the index for the entries
+// that CatchUp has indexed, and scans the log for later ones.
 func (x *Index) Find(ctx context.Context, g *raftlog.SegmentInfo, s *Search) (more bool, err error) {
 	seed := index.NewKeySeed(x.cfg.UID, s.Topic)
 	hash := seed.Hash([]byte(s.Key))
@@ -49,7 +49,7 @@ func (x *Index) Find(ctx context.Context, g *raftlog.SegmentInfo, s *Search) (mo
 			return more, err
 		}
 		x.lost(g.Sequence, damage)
-		t, until = nil, 0 // the log has what the file did not tell
+		t, until = nil, 0 // scan the log for the rest
 	}
 	from := uint64(g.First)
 	if t != nil {
@@ -74,14 +74,15 @@ func (x *Index) Find(ctx context.Context, g *raftlog.SegmentInfo, s *Search) (mo
 	if failed == nil || err != nil || !more {
 		return more, err
 	}
-	// The table was closed meanwhile, or is damaged on the disk. The log has the rest.
+	// The table was closed concurrently or is corrupt on disk. Scan the log for the rest.
 	if to := message.Position(below - 1).Index(); to >= uint64(g.First) {
 		return x.scan(ctx, s, uint64(g.First), to, &below)
 	}
 	return true, nil
 }
 
-// of returns what there is of a segment's keys: a file, or a table with how far it goes and why it goes no further.
+// of returns the state of a segment's key index: a file, or a table with its last indexed entry and any error that
+// stopped indexing.
 func (x *Index) of(sequence uint64) (t *table, until uint64, filed bool, broken error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -91,7 +92,7 @@ func (x *Index) of(sequence uint64) (t *table, until uint64, filed bool, broken 
 	return t, until, x.filed[sequence], broken
 }
 
-// visit follows rows, the latest first, and lowers below to the last one.
+// visit passes rows to s.Visit, newest first, and lowers below to the last one.
 func (s *Search) visit(below *uint64, next func(dst []index.KeyRow) (int, error)) (more bool, err error) {
 	part := make([]index.KeyRow, findRows)
 	for {
@@ -111,7 +112,7 @@ func (s *Search) visit(below *uint64, next func(dst []index.KeyRow) (int, error)
 	}
 }
 
-// scan looks for the key in the log itself: in the entries from one to another, both included.
+// scan searches the log entries from..to, inclusive, for the key.
 func (x *Index) scan(ctx context.Context, s *Search, from, to uint64, below *uint64) (more bool, err error) {
 	x.counters.scans.Inc()
 	var rows []index.KeyRow
@@ -120,9 +121,9 @@ func (x *Index) scan(ctx context.Context, s *Search, from, to uint64, below *uin
 			return nil
 		}
 		has := false
-		_ = b.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || string(k) == s.Key }) // else it has no records to be found
+		_ = b.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || string(k) == s.Key }) // an undecodable batch cannot match
 		if has {
-			if len(rows) == 2*scanRows { // the latest count
+			if len(rows) == 2*scanRows { // keep the newest
 				rows = append(rows[:0], rows[scanRows:]...)
 			}
 			rows = append(rows, index.KeyRow{At: uint64(b.At), Queue: uint32(b.Queue.Number)})

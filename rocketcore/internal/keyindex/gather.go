@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/index"
 )
 
-// How the gathering goes on: what comes within gatherPause is looked at together, unless muchBytes of it come before, which the log
-// still has in memory; gatherBytes of the log at a time.
+// Indexing is batched: it waits gatherPause for more entries, unless muchBytes arrive first, so that the log still has
+// them in memory. It processes gatherBytes of the log at a time.
 const (
 	gatherPause = 20 * time.Millisecond
 	muchBytes   = 1 << 20
@@ -21,17 +21,17 @@ const (
 	lastRetry  = 5 * time.Minute
 )
 
-// Feed is how apply tells that there is something to gather. It is guarded by the lock under which entries are applied.
+// Feed notifies the index of applied entries. It is guarded by the lock under which entries are applied.
 type Feed struct {
 	some    notify.Signal
-	much    notify.Signal // it shall not wait for more
+	much    notify.Signal // ends the wait for more entries
 	waiting int           // bytes with keys since much was notified
 }
 
 // NewFeed makes a Feed for a log's Index.
 func NewFeed() Feed { return Feed{some: notify.NewSignal(), much: notify.NewSignal()} }
 
-// Stored says that an entry with batches was applied; bytes is 0 if none of them has keys.
+// Stored reports that an entry with batches was applied. bytes is 0 if none of them has keys.
 func (f *Feed) Stored(bytes int) {
 	f.some.Notify()
 	if f.waiting += bytes; f.waiting >= muchBytes {
@@ -40,11 +40,11 @@ func (f *Feed) Stored(bytes int) {
 	}
 }
 
-// Follow gathers what was applied, until ctx ends.
+// Follow indexes applied entries until ctx is done.
 func (x *Index) Follow(ctx context.Context) {
 	for {
 		if err := x.CatchUp(ctx, x.cfg.Applied().Entry); err != nil && ctx.Err() == nil {
-			x.cfg.Logger.Warn("keys can't be gathered; it is tried again", "err", err)
+			x.cfg.Logger.Warn("cannot index keys, will retry", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -61,7 +61,7 @@ func (x *Index) Follow(ctx context.Context) {
 	}
 }
 
-// retry fires when a file that could not be written is to be tried again.
+// retry returns a channel that fires when a failed file write is due for a retry.
 func (x *Index) retry() <-chan time.Time {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -71,7 +71,7 @@ func (x *Index) retry() <-chan time.Time {
 	return time.After(max(time.Until(x.retryAt), time.Millisecond))
 }
 
-// CatchUp gathers all that was applied up to an entry of the log.
+// CatchUp indexes all applied entries up to target.
 func (x *Index) CatchUp(ctx context.Context, target uint64) error {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -84,7 +84,7 @@ func (x *Index) CatchUp(ctx context.Context, target uint64) error {
 	}
 }
 
-// gather does one part of the work up to an entry of the log, and says whether there is more.
+// gather does one step of indexing up to target, and reports whether more work remains.
 func (x *Index) gather(ctx context.Context, target uint64) (more bool, err error) {
 	x.gathering.Lock()
 	defer x.gathering.Unlock()
@@ -106,7 +106,7 @@ func (x *Index) gather(ctx context.Context, target uint64) (more bool, err error
 	return false, nil
 }
 
-// missing returns the table of a segment for which there is something to do.
+// missing returns the table of a segment that needs work, or nil.
 func (x *Index) missing(g *raftlog.SegmentInfo, goal uint64) *table {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -129,7 +129,7 @@ func (x *Index) missing(g *raftlog.SegmentInfo, goal uint64) *table {
 	return nil
 }
 
-// part goes on with a table, or makes a file of it. No entry above keyed has keys.
+// part extends a table or writes it to a file. No entry above keyed has keys.
 func (x *Index) part(ctx context.Context, g *raftlog.SegmentInfo, t *table, goal, keyed uint64) error {
 	if t.until < goal && !t.full {
 		if t.until < keyed {
@@ -150,14 +150,14 @@ func (x *Index) part(ctx context.Context, g *raftlog.SegmentInfo, t *table, goal
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if err != nil && ctx.Err() == nil {
-		t.full = true // whatever is wrong with the table: the next time the log is read
+		t.full = true // the table may be bad: read the log next time
 		x.delay = min(max(2*x.delay, firstRetry), lastRetry)
 		x.retryAt = time.Now().Add(x.delay)
-		x.cfg.Logger.Error("a file of keys can't be written; it is tried again", "segment", g.Sequence, "after", x.delay, "err", err)
-		return nil // those who ask use the table
+		x.cfg.Logger.Error("cannot write key index file, will retry", "segment", g.Sequence, "after", x.delay, "err", err)
+		return nil // searches use the table
 	}
 	if err != nil {
-		x.cfg.Feed.some.Notify() // Follow does it
+		x.cfg.Feed.some.Notify() // Follow retries
 		return err
 	}
 	x.delay, x.retryAt = 0, time.Time{}
@@ -171,8 +171,8 @@ func (x *Index) part(ctx context.Context, g *raftlog.SegmentInfo, t *table, goal
 }
 
 var (
-	errPart = errors.New("a part is done")
-	errFull = errors.New("the table of keys is full")
+	errPart = errors.New("the indexing step is complete")
+	errFull = errors.New("the key table is full")
 )
 
 // gatherPart adds the keys of some more entries to a table.
@@ -201,14 +201,14 @@ func (x *Index) gatherPart(t *table, goal uint64) error {
 	case errors.Is(err, errPart):
 		t.until = until
 	case errors.Is(err, errFull):
-		// The entry where it ended may be in the table in part: a row twice does no harm.
+		// The last entry may be partly in the table; duplicate rows are harmless.
 		t.until, t.full = until-1, true
-		x.cfg.Logger.Warn("there is no room for more keys of a segment that is not closed; who asks for them waits longer",
+		x.cfg.Logger.Warn("key table of the active segment is full; searches by key scan the log",
 			"rows", t.Len(), "bytes", x.cfg.TableBytes, "err", t.Err())
 	case errors.Is(err, raftlog.ErrCorrupt):
 		t.broken, t.retryAt = err, time.Now().Add(firstRetry)
 		if broken == nil {
-			x.cfg.Logger.Error("keys behind damage in the log can't be found", "err", err)
+			x.cfg.Logger.Error("corrupt log entry; later keys in the segment cannot be found", "err", err)
 		}
 	case err != nil:
 		return err
@@ -218,7 +218,7 @@ func (x *Index) gatherPart(t *table, goal uint64) error {
 	return nil
 }
 
-// room is how many bytes a table may have: what the others leave.
+// capacity returns the memory available to a table: the limit minus the size of the other tables.
 func (x *Index) room(mine *table) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -231,7 +231,7 @@ func (x *Index) room(mine *table) int {
 	return bytes
 }
 
-// write makes the file of a closed segment, from its table, or from the log if that is not complete.
+// write writes the key file of a closed segment, from its table, or from the log if the table is incomplete.
 func (x *Index) write(ctx context.Context, s index.Segment, t *table) error {
 	if !t.full {
 		return x.files.Write(s, t.KeyTable)

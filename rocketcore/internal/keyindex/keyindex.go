@@ -1,15 +1,16 @@
-// Package keyindex says which batches of a shard's log have which keys. It follows the log behind apply, which knows nothing of keys:
-// they stand inside batches, and to look for them there takes longer than to store the batch.
+// Package keyindex maps record keys to the batches of a shard's log. It runs asynchronously after apply, because keys
+// are inside batches and extracting them takes longer than storing the batch.
 //
-// The segment that is written has a table, in memory and in a temporary file. When it is closed and gathered, the table becomes a file, and is
-// forgotten. All of it is derived: what is missing is gathered again, and what there is no room for is read from the log by those who ask.
+// The active segment has a key table, in memory and in a temporary file. Once the segment is closed and fully indexed,
+// the table is written to a key file and dropped. The whole index is derived from the log: missing parts are rebuilt,
+// and searches scan the log for keys that did not fit.
 //
 //	keys, err := keyindex.Open(cfg)
 //	go keys.Follow(ctx)
-//	err = keys.CatchUp(ctx, applied)                 // before a search that has to see all that is applied
-//	more, err := keys.Find(ctx, segment, &search)    // for each segment, the newest first
+//	err = keys.CatchUp(ctx, applied)                 // before a search that must see all applied entries
+//	more, err := keys.Find(ctx, segment, &search)    // for each segment, newest first
 //
-// The files are those of package index. A batch that is found seems to have the key: who reads it knows.
+// Package index defines the file format. Results may be false positives, so the caller must check each batch.
 package keyindex
 
 import (
@@ -27,12 +28,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Config says of which log to keep the keys. All fields but DiskFull and Metrics are needed.
+// Config describes the log to index. All fields except DiskFull and Metrics are required.
 type Config struct {
 	FS  vfs.FS
-	Dir string // made if it is missing; nothing else may be in it
+	Dir string // created if missing; must contain no other files
 	UID raftlog.UID
-	// CacheBytes bounds the blocks of files in memory, Files the open files, TableBytes the keys in memory that have no file yet.
+	// CacheBytes is the size of the block cache, Files the maximum number of open files, and TableBytes the memory
+	// limit for keys that are not in a key file yet.
 	CacheBytes int64
 	Files      int
 	TableBytes int64
@@ -40,7 +42,7 @@ type Config struct {
 	Feed     *Feed
 	Applied  func() Applied
 	Segments func() []raftlog.SegmentInfo
-	// Batches visits the batches that some entries of the log bring to their queues, in order.
+	// Batches visits, in order, the batches that a range of log entries adds to queues.
 	Batches func(from, to uint64, visit func(*Batch) error) error
 	// DiskFull defers new files, so that they do not use up the space that checkpoints and compaction need. Searches
 	// use the tables in memory, or the log, meanwhile.
@@ -50,49 +52,49 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Applied says how far the log is applied.
+// Applied is the apply progress of the log.
 type Applied struct {
-	Entry       uint64 // the last one
-	Keyed       uint64 // no entry above it brought a queue records with keys
-	Restored    uint64 // entries above it were applied since the state was restored
-	Incarnation uint64 // counts how often that was
+	Entry       uint64 // last applied entry
+	Keyed       uint64 // no later entry added records with keys to a queue
+	Restored    uint64 // index of the checkpoint that the state was restored from
+	Incarnation uint64 // number of restores
 }
 
-// Batch is a batch as the log has it, stored or not: who looks one up learns that from the queue's index.
+// Batch is a batch in the log. It may have been rejected, which a search detects in the queue's index.
 type Batch struct {
 	Entry   uint64
-	At      message.Position // of the first record, where its queue has it
+	At      message.Position // position of the first record in its queue
 	Queue   message.Queue
 	Batch   message.Batch
 	Keyless bool // no record has a key
 }
 
-// Index is the index of one log's keys. Its methods may be called from any goroutine.
+// Index is the key index of one log. It is safe for concurrent use.
 type Index struct {
 	cfg      Config
 	files    *index.KeyFiles
 	counters counters
 
-	gathering sync.Mutex // held by who gathers a part; comes before mu
+	gathering sync.Mutex // held during an indexing step; locked before mu
 	batchKeys []index.Key
 
-	mu          sync.Mutex        // guards what follows, for moments
+	mu          sync.Mutex        // guards the fields below
 	filed       map[uint64]bool   // segments that have a file
-	tables      map[uint64]*table // of segments that have none
-	floor       uint64            // segments below it are gone
-	kept        map[uint64]bool   // but these
-	incarnation uint64            // to which all this belongs
-	retryAt     time.Time         // when a file that could not be written is tried again
+	tables      map[uint64]*table // of segments without a file
+	floor       uint64            // segments below it are deleted
+	kept        map[uint64]bool   // exceptions to floor
+	incarnation uint64            // Applied.Incarnation that this state belongs to
+	retryAt     time.Time         // next retry of a failed file write
 	delay       time.Duration
 }
 
-// table is a segment's keys as far as they were gathered.
+// table holds the keys of a segment that are indexed so far.
 type table struct {
 	*index.KeyTable
-	until uint64 // the last entry of the log that was looked at
-	full  bool   // there was no room for more
-	// broken says that the log is corrupt there. Until it is repaired there is no file, and a search goes without what
-	// is missing. The log is read again from retryAt on.
+	until uint64 // last log entry indexed
+	full  bool   // the memory limit was reached
+	// broken is set if the log is corrupt after until. Until the log is repaired, no file is written and searches miss
+	// the remaining keys. The log is read again at retryAt.
 	broken  error
 	retryAt time.Time
 }
@@ -110,7 +112,7 @@ func Open(cfg Config) (*Index, error) {
 	return x, x.reset(true)
 }
 
-// Close closes the files. Follow has returned.
+// Close closes the files. Follow must have returned.
 func (x *Index) Close() {
 	x.closeTables()
 	x.files.Close()
@@ -124,8 +126,9 @@ func (x *Index) closeTables() {
 	}
 }
 
-// reset begins with what the disk has. A file counts only if no entry of its segment was applied since the state was restored: after a
-// power loss a log may have gone on differently. After a snapshot none counts, because the segments are another replica's.
+// reset reloads the index from disk. A file is used only if no entry of its segment was applied since the state was
+// restored, because the log may have diverged after a power loss. After a snapshot no file is used, because the
+// segments come from another replica.
 func (x *Index) reset(keepFiles bool) error {
 	x.closeTables()
 	applied := x.cfg.Applied()
@@ -152,7 +155,7 @@ func (x *Index) reset(keepFiles bool) error {
 	return nil
 }
 
-// Drop forgets the segments below sequence, but those that are kept.
+// Drop deletes the index of the segments below sequence, except those in kept.
 func (x *Index) Drop(sequence uint64, kept map[uint64]bool) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -172,10 +175,10 @@ func (x *Index) Drop(sequence uint64, kept map[uint64]bool) error {
 	return failed
 }
 
-// gone says that a segment was dropped. The caller holds mu.
+// gone reports whether a segment was dropped. The caller holds mu.
 func (x *Index) gone(sequence uint64) bool { return sequence < x.floor && !x.kept[sequence] }
 
-// Renew has a segment's file made again, because the log has less of the segment than before.
+// Renew schedules a rebuild of a segment's file after packing has removed part of the segment.
 func (x *Index) Renew(sequence uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -185,17 +188,18 @@ func (x *Index) Renew(sequence uint64) {
 	x.cfg.Feed.some.Notify()
 }
 
-// drop forgets a segment's table. Who has it already finds what is in memory, and reads the log for the rest. The caller holds mu.
+// drop removes a segment's table. Searches that already hold it use its in-memory rows and scan the log for the rest.
+// The caller holds mu.
 func (x *Index) drop(sequence uint64) {
 	if t := x.tables[sequence]; t != nil {
 		delete(x.tables, sequence)
 		if err := t.Close(); err != nil {
-			x.cfg.Logger.Warn("a temporary file of keys can't be removed; the next start does it", "err", err)
+			x.cfg.Logger.Warn("cannot remove temporary key file; it is removed at the next start", "err", err)
 		}
 	}
 }
 
-// lost has a segment's file made again, because it turned out to be damaged.
+// lost schedules a rebuild of a segment's corrupt file.
 func (x *Index) lost(sequence uint64, cause error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -204,27 +208,28 @@ func (x *Index) lost(sequence uint64, cause error) {
 	}
 	delete(x.filed, sequence)
 	x.counters.lost.Inc()
-	x.cfg.Logger.Warn("a file of keys is made again", "segment", sequence, "because", cause)
+	x.cfg.Logger.Warn("rebuilding key index file", "segment", sequence, "err", cause)
 	x.files.Forget(sequence)
 	x.cfg.Feed.some.Notify()
 }
 
-// Progress says how far the gathering is, for who can't wait for it.
+// Progress describes the indexing progress, for timeout errors.
 func (x *Index) Progress() string {
 	segments := x.cfg.Segments()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return fmt.Sprintf("%d of %d segments are done", len(x.filed), len(segments))
+	return fmt.Sprintf("%d of %d segments are indexed", len(x.filed), len(segments))
 }
 
-// keysOf returns the hashes of a batch's keys, each once. They are valid until the next call; the caller gathers.
+// keysOf returns the distinct hashes of a batch's keys. They are valid until the next call. The caller holds
+// x.gathering.
 func (x *Index) keysOf(b *Batch) []index.Key {
 	x.batchKeys = x.batchKeys[:0]
 	if b.Keyless {
 		return nil
 	}
 	seed := index.NewKeySeed(x.cfg.UID, b.Queue.Topic)
-	// A batch that nobody can decode has no records to be found.
+	// An undecodable batch has no searchable records.
 	_ = b.Batch.EachKey(message.Limits{}, func(key []byte, _ int) {
 		x.batchKeys = append(x.batchKeys, seed.Hash(key))
 	})

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestFindGoesOnBehindDamage damages the middle of a file of keys: what was found before the damage stays found, the log has the rest, and
-// the file is made again.
+// TestFindContinuesAfterCorruption corrupts the middle of a key file. Results from before the corruption are kept, the
+// rest comes from the log, and the file is rebuilt.
 func TestFindGoesOnBehindDamage(t *testing.T) {
 	const last = 2000 // eight blocks of rows
 	q := message.Queue{Topic: message.TopicID{1}, Number: 3}
@@ -45,7 +45,7 @@ func TestFindGoesOnBehindDamage(t *testing.T) {
 			if err := fs.FlipBit("keys/0000000000000001.keys", 5*4096+50, 0); err != nil {
 				t.Fatal(err)
 			}
-			x.files.Forget(1) // and what is in memory
+			x.files.Forget(1) // also drop the cached blocks
 		}
 		next, before := uint64(last), read
 		more, err := x.Find(t.Context(), &segment, &Search{
@@ -67,8 +67,8 @@ func TestFindGoesOnBehindDamage(t *testing.T) {
 	}
 }
 
-// TestKeysOfAnOpenSegmentOnTheDisk damages the temporary file of a table: the log has what it does not tell any more, and the segment's file is
-// right.
+// TestCorruptSpillFile corrupts the temporary file of a table. The missing keys come from the log, and the segment's
+// key file is correct.
 func TestKeysOfAnOpenSegmentOnTheDisk(t *testing.T) {
 	const last = 2000
 	q := message.Queue{Topic: message.TopicID{1}, Number: 3}

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/index"
 )
 
-// Scrub reads every file of keys through fs, and has those that are corrupt gathered again.
+// Scrub verifies every key file through fs, and schedules a rebuild of those that are corrupt.
 func (x *Index) Scrub(fs vfs.FS) error {
 	var failed []error
 	for _, g := range x.cfg.Segments() {

@@ -7,8 +7,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// probeHidden looks for what a segment's runs don't show: a batch that waits for its time, a transactional message that waits for its
-// producer, or one of them that was delivered since and whose bytes still lie here. Who waits longest is taken, so that the next look is far away.
+// probeHidden finds a live batch that a segment's runs do not show: a delayed batch, an undecided transactional
+// message, or a delivered one whose bytes are in this segment. It picks the batch that is due last, so that the result
+// stays valid for long.
 func (r *Reclaimer) probeHidden(g index.Segment) (p probe, ok bool, err error) {
 	leaves, err := r.cfg.Index.Leaf(g.Sequence)
 	if err != nil {
@@ -36,7 +37,7 @@ func (r *Reclaimer) probeHidden(g index.Segment) (p probe, ok bool, err error) {
 	if waits {
 		return probe{prepared: at}, true, nil
 	}
-	// The look for what was delivered comes after that for what waits: what is delivered in between has its entry by then.
+	// Check delivered batches after waiting ones: a batch that is delivered in between has its index entry by then.
 	err = r.eachReferred(g, func(ref *index.Ref, delivered probe) (bool, error) {
 		p, ok = delivered, true
 		return false, nil
@@ -44,7 +45,8 @@ func (r *Reclaimer) probeHidden(g index.Segment) (p probe, ok bool, err error) {
 	return p, ok, err
 }
 
-// eachReferred visits the kept entries whose bytes lie in segment g, from the newest segment back, until visit returns false.
+// eachReferred visits the retained reference entries whose bytes are in segment g, from the newest segment back, until
+// visit returns false.
 func (r *Reclaimer) eachReferred(g index.Segment, visit func(*index.Ref, probe) (more bool, err error)) error {
 	leaves := r.cfg.Index.Leaves()
 	for i := len(leaves) - 1; i >= 0 && leaves[i].Sequence() >= g.Sequence; i-- {

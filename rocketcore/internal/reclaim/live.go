@@ -12,15 +12,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// liveRecords are the records of a closed segment that are still needed, each batch by one position in it.
+// liveRecords lists the batches of a closed segment that are still needed, each by one of its positions.
 type liveRecords struct {
 	at    []uint64 // ascending
 	bytes int64
-	next  int // of at, while commands are chosen
+	next  int // cursor in at, used by choose
 }
 
-// liveRecords finds what is needed of a segment: batches that their queues keep, what waits for its time or its producer, and
-// what was delivered elsewhere and is kept there. What is not needed now never will be.
+// liveRecords finds the live batches of a segment: those that their queues retain, delayed and undecided ones, and
+// those that were delivered later and are still retained. A batch that is not live never becomes live again.
 func (r *Reclaimer) liveRecords(g index.Segment) (*liveRecords, error) {
 	out := &liveRecords{}
 	leaves, err := r.cfg.Index.Leaf(g.Sequence)
@@ -41,7 +41,7 @@ func (r *Reclaimer) liveRecords(g index.Segment) (*liveRecords, error) {
 			return nil, err
 		}
 	}
-	// The look for what was delivered comes after that for what waits: what is delivered in between has its entry by then.
+	// Check delivered batches after waiting ones: a batch that is delivered in between has its index entry by then.
 	if err := r.eachReferred(g, func(ref *index.Ref, _ probe) (bool, error) {
 		row, ok, err := leaves[0].Hidden(index.HiddenKey{Due: ref.Due, At: ref.Body})
 		if err == nil && !ok {
@@ -65,7 +65,7 @@ func (k *liveRecords) add(at uint64, size int) {
 	k.bytes += int64(size)
 }
 
-// keptIn adds the batches that queues keep.
+// keptIn adds the batches that queues retain.
 func (r *Reclaimer) keptIn(l index.Leaf, out *liveRecords) error {
 	type kept struct {
 		run   index.Run
@@ -94,7 +94,7 @@ func (r *Reclaimer) keptIn(l index.Leaf, out *liveRecords) error {
 	return err
 }
 
-// waits says that a scheduled batch waits for its time, or a transactional one for its producer.
+// waits reports whether a hidden batch is still delayed or undecided.
 func (r *Reclaimer) waits(row *index.Hidden) bool {
 	if row.Due == state.PreparedDue {
 		return r.lives(probe{prepared: message.Position(row.At)})
@@ -103,7 +103,7 @@ func (r *Reclaimer) waits(row *index.Hidden) bool {
 	return known && r.lives(probe{key: k, id: row.Queue, delayed: row.Key()})
 }
 
-// choose tells the log which commands to keep, and that those of one queue belong together.
+// choose selects the commands that a pack keeps, ordered so that those of one queue are adjacent.
 func (k *liveRecords) choose(e *raftlog.Entry, keep func(command int, note uint32, order uint64)) {
 	command, first, kept := -1, 0, false
 	for b := range state.Batches(e) {
@@ -111,7 +111,7 @@ func (k *liveRecords) choose(e *raftlog.Entry, keep func(command int, note uint3
 			command, first, kept = b.Command, b.At.Ordinal(), false
 		}
 		if k.next == len(k.at) || k.at[k.next] < uint64(b.At) {
-			return // a position that was passed over is told by done
+			return // done reports a skipped position
 		}
 		for end := uint64(b.At) + uint64(b.Count); k.next < len(k.at) && k.at[k.next] < end; k.next++ {
 			if !kept {
@@ -122,10 +122,10 @@ func (k *liveRecords) choose(e *raftlog.Entry, keep func(command int, note uint3
 	}
 }
 
-// done says whether everything was found in the log.
+// done returns an error unless all live batches were found in the log.
 func (k *liveRecords) done() error {
 	if k.next < len(k.at) {
-		return fmt.Errorf("no command has a record at %s, which is needed: %w", message.Position(k.at[k.next]), raftlog.ErrCorrupt)
+		return fmt.Errorf("no command contains the retained record at %s: %w", message.Position(k.at[k.next]), raftlog.ErrCorrupt)
 	}
 	return nil
 }

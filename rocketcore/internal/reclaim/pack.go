@@ -13,39 +13,42 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/index"
 )
 
-// The log lets go of whole segments at its beginning, so one delayed message, or a topic that is kept for long, would keep a segment and all
-// that follow. Where a quarter of the first segments is not needed any more, each replica puts the rest into a pack and drops them. Positions,
-// and places in the segments, stay valid: the index hardly notices.
+// The log deletes only whole segments from its start, so one delayed message, or a topic with long retention, would pin
+// a segment and all later ones. When a quarter of the leading segments is no longer needed, each replica copies the
+// rest into a pack and drops the segments. Positions and segment offsets stay valid, so the index is barely affected.
 //
-// A pack has what is left of many segments, sorted by queue. It is put together with those before it while they are not much larger, so a
-// record is copied a few times at most, and there are few packs. What goes soon by itself is not copied.
+// A pack holds the live data of many segments, sorted by queue. It is merged with the preceding packs as long as they
+// are not much larger, so a record is copied only a few times and there are few packs. Data that expires soon is not
+// copied.
 
 const (
-	// packShare is the part of segments, or of a pack, that must not be needed for the rest to be copied: a quarter.
+	// packShare sets the dead fraction (1/packShare) of segments or of a pack at which the live data is copied.
 	packShare = 4
-	// packBytes bounds what is packed at once. diskspace.State.PieceBytes bounds one pack.
+	// packBytes limits the live data packed in one step. diskspace.State.PieceBytes limits one pack.
 	packBytes = 1 << 30
-	// packGrowth is how much larger a pack may be than what is put behind it, to be copied with that.
+	// packGrowth is the maximum size ratio between a pack and the newer data that it is merged with.
 	packGrowth = 2
-	// leastPack is how large it may be in any case.
+	// minPackBytes is the lower bound for the newer data's size in that ratio.
 	leastPack = 1 << 20
-	// smallPacks lie side by side before they are put together for no other reason.
+	// smallPacks is the number of adjacent small packs that triggers a merge.
 	smallPacks = 8
-	// ageShare is the part of its whole life that most of what is copied must have before it.
+	// ageShare sets the fraction (1/ageShare) of its retention time that most of the data must have left to be copied.
 	ageShare = 8
-	// surveyShare says when a segment is looked at again: when so much has been freed anywhere, in parts of the segment.
+	// rescanShare sets when a segment's estimate is refreshed: after 1/rescanShare of its size has been freed in the
+	// shard.
 	surveyShare = 8
 )
 
-// survey is what was needed of a segment when so much had been freed, and the log time at which a quarter of that goes by its age.
+// liveEstimate is a segment's live data at a given count of freed bytes, and the log time at which a quarter of it
+// expires.
 type survey struct{ live, batches, freed, until int64 }
 
-// unit is what can be packed: a segment of the log, or what a pack has.
+// unit is a candidate for packing: one or more segments, or the content of a pack.
 type unit struct {
 	segments []raftlog.SegmentInfo
 	bytes    int64
 	live     int64
-	lasts    bool // most of what is live stays for long
+	lasts    bool // most of the live data is long-lived
 	packs    int
 }
 
@@ -56,17 +59,18 @@ func (u *unit) add(o *unit) {
 
 func (u *unit) first() uint64 { return u.segments[0].Sequence }
 
-// worn says that it pays to copy what is needed.
+// worthPacking reports whether copying the live data frees enough space.
 func (u *unit) worn() bool {
 	return u.live*packShare <= u.bytes*(packShare-1) && (u.lasts || u.live == 0)
 }
 
-// Pack puts what is needed of the log's first segments into packs, where it pays, makes packs smaller, and puts small ones together.
+// Pack copies the live data of the log's leading segments into packs where that is worthwhile, shrinks packs, and
+// merges small ones.
 func (r *Reclaimer) Pack(ctx context.Context) error {
 	defer r.begin()()
 	var noSpace error
 	for _, choose := range []func(next uint64) (*unit, error){r.ripe, r.worn, r.small} {
-		for next := uint64(0); ; { // what lies before segment next was packed in this round
+		for next := uint64(0); ; { // segments before next were packed in this round
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
@@ -88,7 +92,8 @@ func (r *Reclaimer) Pack(ctx context.Context) error {
 	return noSpace
 }
 
-// PackAll packs all segments that can be, and all packs anew, however much is needed of them: tests want nothing to depend on it.
+// PackAll packs all eligible segments and repacks all packs, regardless of their live share. Tests use it to check that
+// packing changes no result.
 func (r *Reclaimer) PackAll(context.Context) error {
 	defer r.begin()()
 	clear(r.surveys)
@@ -99,7 +104,7 @@ func (r *Reclaimer) PackAll(context.Context) error {
 	return ignorePinned(r.pack(all))
 }
 
-// ignorePinned leaves for the next round what another replica is copying.
+// ignorePinned defers files that another replica is copying to the next round.
 func ignorePinned(err error) error {
 	if errors.Is(err, raftlog.ErrPinned) {
 		return nil
@@ -107,12 +112,12 @@ func ignorePinned(err error) error {
 	return err
 }
 
-// packed are the segments of which packs are left.
+// packed returns the segments that exist only in packs.
 func (r *Reclaimer) packed() []raftlog.SegmentInfo {
 	return slices.DeleteFunc(r.cfg.Log.Segments(), func(g raftlog.SegmentInfo) bool { return !g.Packed })
 }
 
-// packable are the log's first segments, as far as they are closed for good and have their index.
+// packable returns the log's leading segments that are permanently closed and have a sidecar.
 func (r *Reclaimer) packable() []raftlog.SegmentInfo {
 	settled, segments := r.cfg.Log.Settled(), r.logSegments()
 	for i, g := range segments {
@@ -123,7 +128,8 @@ func (r *Reclaimer) packable() []raftlog.SegmentInfo {
 	return segments
 }
 
-// worn finds a pack of which too little is needed. Like the others, it looks at the runs of queues alone: what is needed besides is seen by pack.
+// sparsePack finds a pack with too little live data. Like the other selectors, it considers only the runs of queues;
+// pack finds the remaining live data.
 func (r *Reclaimer) worn(next uint64) (*unit, error) {
 	packs, err := r.packUnits()
 	for i := range packs {
@@ -134,7 +140,7 @@ func (r *Reclaimer) worn(next uint64) (*unit, error) {
 	return nil, err
 }
 
-// small finds packs that lie side by side and are so many that they are better one.
+// smallGroup finds a group of adjacent small packs that should be merged.
 func (r *Reclaimer) small(next uint64) (*unit, error) {
 	packs, err := r.packUnits()
 	for i := range packs {
@@ -145,7 +151,8 @@ func (r *Reclaimer) small(next uint64) (*unit, error) {
 	return nil, err
 }
 
-// withPacks puts packs in front of what lies behind them, if anything does, from the last one back, as long as they are not much larger.
+// withPacks extends group, which may be nil, with the preceding packs, from the last one back, as long as they are not
+// much larger.
 func (r *Reclaimer) withPacks(packs []unit, group *unit) *unit {
 	if r.cfg.Merge != nil && !r.cfg.Merge() {
 		return group
@@ -164,7 +171,8 @@ func (r *Reclaimer) withPacks(packs []unit, group *unit) *unit {
 	return group
 }
 
-// ripe finds the log's first segments of which, taken together, so little is needed that a pack is worth it, and the packs that go with them.
+// sparseSegments finds leading segments of the log that together have so little live data that packing is worthwhile,
+// with the packs to merge with them.
 func (r *Reclaimer) ripe(next uint64) (*unit, error) {
 	var all unit
 	var best *unit
@@ -181,7 +189,7 @@ func (r *Reclaimer) ripe(next uint64) (*unit, error) {
 			break
 		}
 		all.lasts = 2*lasting >= all.live
-		if g.Sequence >= next && u.worn() && all.worn() { // a last segment that is needed would be copied for nothing
+		if g.Sequence >= next && u.worn() && all.worn() { // copying a mostly live last segment would gain nothing
 			found := all
 			found.segments = slices.Clone(all.segments)
 			best = &found
@@ -194,7 +202,7 @@ func (r *Reclaimer) ripe(next uint64) (*unit, error) {
 	return r.withPacks(packs, best), err
 }
 
-// packUnits are the packs, oldest first.
+// packUnits returns the packs, oldest first.
 func (r *Reclaimer) packUnits() (units []unit, err error) {
 	file := uint64(0)
 	for _, g := range r.packed() {
@@ -231,14 +239,14 @@ func (r *Reclaimer) freed() int64 {
 	return r.cfg.Feed.freed
 }
 
-// estimate is what queues keep of a segment, or was found to be needed when it was looked at last, unless that is too long ago.
+// estimate returns the size of a segment's data that queues retain. It reuses the last result unless that is stale.
 func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
 	freed := r.freed()
 	if v, ok := r.surveys[g.Sequence]; ok && freed-v.freed < g.Bytes/r.surveyShare {
 		return v, nil
 	}
 	v := survey{freed: freed, until: math.MaxInt64}
-	kept := map[int64]int64{} // bytes by the time until which they are kept: few differ
+	kept := map[int64]int64{} // bytes by expiry time; there are few distinct times
 	err := r.eachRun(g.Sequence, func(run index.Run) bool {
 		if start := r.startOf(run); run.End > start {
 			bytes := run.Bytes * (run.End - max(run.Base, start)) / (run.End - run.Base)
@@ -249,7 +257,7 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
 		return true
 	})
 	if err != nil {
-		return v, fmt.Errorf("look for what segment %d keeps: %w", g.Sequence, err)
+		return v, fmt.Errorf("estimate live data of segment %d: %w", g.Sequence, err)
 	}
 	sum := int64(0)
 	for _, until := range slices.Sorted(maps.Keys(kept)) {
@@ -262,7 +270,7 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
 	return v, nil
 }
 
-// keptUntil is the log time at which a run of a queue goes, as far as can be told.
+// keptUntil estimates the log time at which a run of a queue expires.
 func (r *Reclaimer) keptUntil(g *raftlog.SegmentInfo, run *index.Run) int64 {
 	until := int64(math.MaxInt64)
 	if r.cfg.Keeps == nil {
@@ -273,7 +281,7 @@ func (r *Reclaimer) keptUntil(g *raftlog.SegmentInfo, run *index.Run) int64 {
 	if age > 0 {
 		until = g.LastTime + age.Milliseconds()
 	}
-	if most > 0 { // as fast as the queue has grown since
+	if most > 0 { // extrapolate the queue's growth rate
 		r.cfg.Guard.Lock()
 		defer r.cfg.Guard.Unlock()
 		if q, now := r.cfg.State().Queues.Get(k), r.cfg.Log.LogTime(); q != nil {
@@ -284,8 +292,8 @@ func (r *Reclaimer) keptUntil(g *raftlog.SegmentInfo, run *index.Run) int64 {
 	return until
 }
 
-// pack puts what is needed of segments that lie side by side into packs. It frees the segments of each pack before it
-// writes the next one, so it needs space for one only.
+// pack copies the live data of adjacent segments into packs. It frees the segments of each pack before it writes the
+// next one, so it needs space for only one.
 func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
 	needed, first, bytes := map[uint64]*liveRecords{}, 0, int64(0)
 	for i := range segments {
@@ -307,19 +315,19 @@ func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
 	return r.packPiece(segments[first:], needed, bytes)
 }
 
-// survey finds exactly what is needed of a segment, and corrects the estimate.
+// measure finds the exact live data of a segment and updates the estimate.
 func (r *Reclaimer) survey(g *raftlog.SegmentInfo) (*liveRecords, error) {
 	freed := r.freed()
 	n, err := r.liveRecords(index.Segment{Sequence: g.Sequence, First: uint64(g.First), Last: uint64(g.Last)})
 	if err != nil {
-		return nil, fmt.Errorf("look for what is needed of segment %d: %w", g.Sequence, err)
+		return nil, fmt.Errorf("find live data of segment %d: %w", g.Sequence, err)
 	}
 	r.surveys[g.Sequence] = survey{live: n.bytes, batches: int64(len(n.at)), freed: freed, until: r.surveys[g.Sequence].until}
 	return n, nil
 }
 
-// packPiece writes one pack, or one for each segment while programs run in the cluster that don't know merged ones. A
-// segment of which nothing is needed gets none.
+// packPiece writes one pack, or one per segment while the cluster has nodes that do not support merged packs. A segment
+// without live data gets none.
 func (r *Reclaimer) packPiece(segments []raftlog.SegmentInfo, needed map[uint64]*liveRecords, bytes int64) error {
 	if !r.cfg.Space.Refresh().FitsWork(bytes) {
 		return fmt.Errorf("pack %d bytes from segment %d on: %w", bytes, segments[0].Sequence, vfs.ErrNoSpace)
@@ -361,7 +369,7 @@ func (r *Reclaimer) write(segments []raftlog.SegmentInfo, needed map[uint64]*liv
 	return nil
 }
 
-// renew has what follows from segments made anew that have less than before.
+// renew rebuilds the indexes of segments that packing has shrunk.
 func (r *Reclaimer) renew(segments []raftlog.SegmentInfo, needed map[uint64]*liveRecords) error {
 	var failed error
 	for _, g := range segments {

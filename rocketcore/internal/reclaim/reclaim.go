@@ -1,12 +1,13 @@
-// Package reclaim gives back the disk space of what a shard's log holds in vain. Segments at the log's beginning in which nothing is kept
-// go; where hardly anything is, that is left in packs, and the segments go.
+// Package reclaim frees the disk space of data in a shard's log that is no longer needed. Leading segments without live
+// data are deleted. Leading segments with little live data are deleted after that data is copied into packs.
 //
 //	r := reclaim.New(cfg)
-//	err := r.Free()       // when the Feed says that a segment may have become free
-//	err = r.Pack(ctx)     // now and then
+//	err := r.Free()       // when the Feed reports that a segment may be free
+//	err = r.Pack(ctx)     // periodically
 //
-// What is needed of the log follows from the shard's state and its index: what queues keep (see start), what waits for its time or its
-// producer, and what was delivered from there to a queue that keeps it. Each replica does this for itself. Positions stay valid.
+// The shard's state and index determine the live data: records that queues retain (see start), delayed batches,
+// undecided transactional messages, and the bytes of delivered batches that a queue still retains. Each replica
+// reclaims space independently. Positions stay valid.
 package reclaim
 
 import (
@@ -27,7 +28,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Config names the shard's parts. All fields but Merge, Keeps, Space and Metrics are needed.
+// Config holds the shard's components. All fields except Merge, Keeps, Space and Metrics are required.
 type Config struct {
 	Log   *raftlog.Log
 	Index *index.Set
@@ -36,11 +37,12 @@ type Config struct {
 	State func() *state.State
 	Feed  *Feed
 	Guard sync.Locker
-	// Merge says whether all who may get a snapshot of this log know packs of several segments; nil: they do.
+	// Merge reports whether all nodes that may receive a snapshot of this log support packs that span several segments.
+	// nil means true.
 	Merge func() bool
-	// Keeps says for how long a queue keeps its records, and how many bytes of them; 0 or less: no bound. Nil: no queue has one.
+	// Keeps returns a queue's retention time and size; 0 or less means unlimited. If nil, no queue has a limit.
 	Keeps func(message.Queue) (age time.Duration, bytes int64)
-	// Prune forgets what was only needed for entries below one.
+	// Prune drops state that is needed only for entries below entry.
 	Prune func(entry uint64)
 	// Space bounds the size of packs.
 	Space *diskspace.Monitor
@@ -48,24 +50,24 @@ type Config struct {
 	Metrics *metrics.Registry
 }
 
-// Feed is how apply tells what has become free. It is guarded by the lock under which entries are applied.
+// Feed carries notifications of freed space from apply. It is guarded by the lock under which entries are applied.
 type Feed struct {
-	Wanted notify.Signal // a segment may have become free; nil while nobody listens
-	freed  int64         // bytes of batches, ever: a hint when to look for segments that are hardly needed
+	Wanted notify.Signal // a segment may be free; nil until there is a listener
+	freed  int64         // total bytes freed; triggers rescans of segments
 }
 
-// Freed says that so many bytes of batches are not needed any more, and whether a whole segment may be free.
+// Freed reports that bytes of batches are no longer needed, and whether a whole segment may be free.
 func (f *Feed) Freed(bytes int64, segment bool) {
 	if f.freed += bytes; segment {
 		f.Wanted.Notify()
 	}
 }
 
-// Reclaimer works on one shard.
+// Reclaimer frees the space of one shard.
 //
-// To know that something of a segment is kept, one live batch will do: the probe. Only when that one is not needed any more is another one
-// looked for, in the sidecar of the same segment, and only when none is found does the next segment come in question. So a round costs
-// nothing while nothing is to be gained, whatever the number of queues and segments.
+// One live batch, the probe, proves that a segment is still needed. Only when the probe is no longer live is the
+// segment's sidecar searched for another, and only if there is none is the next segment considered. A round therefore
+// costs nothing while there is nothing to free, regardless of the number of queues and segments.
 type Reclaimer struct {
 	cfg                Config
 	packs, packedBytes metrics.Counter
@@ -73,28 +75,28 @@ type Reclaimer struct {
 	// round is held during a round and guards the rest. It is a channel because it is held across file operations,
 	// which take virtual time in a simulation.
 	round   chan struct{}
-	queues  map[uint64]message.Queue // by their numbers, as this round has found them; nil: not looked for yet
-	dead    uint64                   // segments below it hold nothing that is kept
-	segment uint64                   // of the probe, 0: none
+	queues  map[uint64]message.Queue // by ID; loaded on first use in each round
+	dead    uint64                   // segments below it have no live data
+	segment uint64                   // the probe's segment; 0 if there is no probe
 	probe   probe
-	// referred is the first entry of the log that a later segment's references name, of those that have a sidecar.
+	// referred maps each segment with a sidecar to the lowest log index that its references point to.
 	referred map[uint64]uint64
 
-	// What packs are decided by.
+	// Inputs for packing decisions.
 	surveys     map[uint64]survey
 	surveyShare int64 // of this round
 }
 
-// New returns a Reclaimer that has not looked at anything yet.
+// New returns a Reclaimer for a shard.
 func New(cfg Config) *Reclaimer {
 	return &Reclaimer{
 		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{}, round: make(chan struct{}, 1),
-		packs:       cfg.Metrics.Counter("duolog_core_packs_total", "Packs that were made of what is needed of segments, and made anew."),
+		packs:       cfg.Metrics.Counter("duolog_core_packs_total", "Packs written or rewritten with the live data of segments."),
 		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total", "Bytes of batches that were copied into packs."),
 	}
 }
 
-// begin begins a round, which ends with the function that it returns.
+// begin starts a round and returns the function that ends it.
 func (r *Reclaimer) begin() (end func()) {
 	r.round <- struct{}{}
 	r.surveyShare = surveyShare
@@ -104,10 +106,10 @@ func (r *Reclaimer) begin() (end func()) {
 	}
 }
 
-// start is the first offset of a queue that is needed of the log.
+// start returns the first offset of a queue that the log must retain.
 func start(q *state.Queue) int64 { return int64(q.Logged()) }
 
-// queueOf finds a queue by its number; false if it is gone.
+// queueOf finds a queue by ID, and returns false if it was deleted.
 func (r *Reclaimer) queueOf(id uint64) (message.Queue, bool) {
 	if r.queues == nil {
 		r.cfg.Guard.Lock()
@@ -118,7 +120,7 @@ func (r *Reclaimer) queueOf(id uint64) (message.Queue, bool) {
 	return k, ok
 }
 
-// startOf is the first offset that is kept of a run's queue; beyond every offset if the queue is gone.
+// startOf returns the first retained offset of a run's queue, or math.MaxInt64 if the queue was deleted.
 func (r *Reclaimer) startOf(run index.Run) int64 {
 	k, known := r.queueOf(run.Queue)
 	r.cfg.Guard.Lock()
@@ -129,18 +131,18 @@ func (r *Reclaimer) startOf(run index.Run) int64 {
 	return math.MaxInt64
 }
 
-// probe is a batch that keeps its segment.
+// probe is a live batch that pins its segment.
 type probe struct {
 	key message.Queue
 	id  uint64
 	end int64
-	// delayed is set of a batch that waits for its time: the segment is kept until then.
+	// delayed is set for a delayed batch, which pins the segment until it is delivered.
 	delayed state.HiddenKey
-	// prepared is set of a transactional message: the segment is kept until it is decided.
+	// prepared is set for a transactional message, which pins the segment until it is decided.
 	prepared message.Position
 }
 
-// lives says that a run of a queue still has a record that is kept, or that a batch still waits.
+// lives reports whether a probe is still retained, delayed or undecided.
 func (r *Reclaimer) lives(p probe) bool {
 	r.cfg.Guard.Lock()
 	defer r.cfg.Guard.Unlock()
@@ -159,7 +161,7 @@ func (r *Reclaimer) lives(p probe) bool {
 	return start(q) < p.end
 }
 
-// Free drops the log's first segments, as far as nothing in them is kept.
+// Free drops the log's leading segments that have no live data.
 func (r *Reclaimer) Free() error {
 	defer r.begin()()
 	if r.segment != 0 && r.lives(r.probe) {
@@ -179,7 +181,7 @@ func (r *Reclaimer) Free() error {
 			p, ok, err = r.probeHidden(g)
 		}
 		if err != nil {
-			return fmt.Errorf("look for what segment %d keeps: %w", g.Sequence, err)
+			return fmt.Errorf("find live data in segment %d: %w", g.Sequence, err)
 		}
 		if ok {
 			r.segment, r.probe = g.Sequence, p
@@ -213,7 +215,7 @@ func (r *Reclaimer) probeRuns(sequence uint64) (p probe, ok bool, err error) {
 	return p, ok, err
 }
 
-// compact drops what is dead from the log, as far as its checkpoints allow, and then from what follows from it.
+// compact drops dead segments from the log, as far as its checkpoints allow, and then their derived data.
 func (r *Reclaimer) compact() error {
 	segments := r.logSegments()
 	for _, g := range segments {
@@ -230,12 +232,12 @@ func (r *Reclaimer) compact() error {
 	return r.forget()
 }
 
-// logSegments are the segments that the log has, without those of which packs are left.
+// logSegments returns the log's segments, excluding packed ones.
 func (r *Reclaimer) logSegments() []raftlog.SegmentInfo {
 	return slices.DeleteFunc(r.cfg.Log.Segments(), func(g raftlog.SegmentInfo) bool { return g.Packed })
 }
 
-// forget drops what follows from segments that are gone.
+// forget drops the indexes and state of deleted segments.
 func (r *Reclaimer) forget() error {
 	segments := r.cfg.Log.Segments()
 	if len(segments) == 0 {

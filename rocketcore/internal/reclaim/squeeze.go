@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// fullShare and criticalShare replace packShare on a full disk: much more copying is worth a small gain then.
+	// fullShare and criticalShare replace packShare on a full disk, where a small gain justifies much more copying.
 	fullShare     = 64
 	criticalShare = 512
-	// minGain is the least that Squeeze must gain: one block.
+	// minGain is the minimum space that Squeeze must free: one block.
 	minGain = 4 << 10
 	// squeezePieces bounds one call of Squeeze, so that retention and the other shards get their turn.
 	squeezePieces = 8
 )
 
-// Squeeze is Pack for a full disk. It also copies segments of which little is unused or which would expire soon, and
-// segments that are fully in use if that frees those behind them. More says that it has freed space and can free more.
+// Squeeze is Pack for a full disk. It also copies segments that are mostly live or expire soon, and fully live segments
+// if that frees later ones. more reports that it has freed space and can free more.
 func (r *Reclaimer) Squeeze(ctx context.Context) (more bool, err error) {
 	defer r.begin()()
 	share, state := int64(fullShare), r.cfg.Space.Refresh()
@@ -42,7 +42,7 @@ func (r *Reclaimer) Squeeze(ctx context.Context) (more bool, err error) {
 		if budget <= 0 || ctx.Err() != nil {
 			return true, context.Cause(ctx)
 		}
-		// The estimate does not know of delayed and transactional messages.
+		// The estimate excludes delayed and transactional messages.
 		if err = r.recount(u); err != nil || !pays(u, u.bytes-u.live) {
 			continue
 		}

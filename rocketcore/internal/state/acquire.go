@@ -8,33 +8,36 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Acquire lends records of a queue to a member of a group, for a time. Its answer is an *Acquired.
+// Acquire leases records of a queue to a group member for a limited time. Its result is an *Acquired.
 //
-// Its proposer knows which records there are and which of them the member wants. Apply sees to it that nobody else has them, and counts.
+// The proposer selects the records. Apply ensures that no other member holds them, and counts the deliveries.
 type Acquire struct {
 	storesNothing
 	Group  string
 	Queue  message.Queue
-	Holder uint64 // who gets them: no other acquisition has the same
-	For    int64  // how long, in ms
-	// Attempt names the acquisition, so that it can be made again if its answer was lost; 0: it has no name.
+	Holder uint64 // lease holder; unique per acquisition
+	For    int64  // lease duration, ms
+	// Attempt identifies the acquisition, so that it can be retried if its response was lost. 0 means that it cannot be
+	// retried.
 	Attempt uint64
-	Ordered bool   // void if it would lend a record whose key is held; see Held
-	Times   uint32 // how often a record may be lent
-	Limit   uint32 // how many leases the group may have in the queue
-	// Again are records that were lent before, and Gone those of them that don't exist any more: they count as settled.
+	Ordered bool   // acquire nothing if any record's key is held; see Held
+	Times   uint32 // delivery limit
+	Limit   uint32 // maximum leases of the group in the queue
+	// Again lists the records to redeliver. Gone lists previously delivered records that no longer exist, which count
+	// as acknowledged.
 	Again, Gone []OffsetRun
-	// From and To say what was looked through of what was never lent, New which of it is lent. The rest is passed over, for good.
+	// From and To are the scanned range of undelivered records, and New lists those to acquire. The others are skipped
+	// permanently.
 	From, To message.Offset
 	New      []OffsetRun
-	// Keys has one for each of New, or is empty: then none has a key, and none waits.
+	// Keys has one element per offset in New. If it is empty, no record has a key and none waits.
 	Keys []NewKey
 }
 
-// NewKey is the key of a record that was never lent.
+// NewKey is the order key of a record that was never delivered.
 type NewKey struct {
 	Key   OrderKey
-	Waits bool // it is not lent now, because its key is held. It gets a lease that is free, so that those behind it can go on.
+	Waits bool // the key is held: give the record a free lease, so that later records can proceed
 }
 
 // OffsetRun is a run of offsets.
@@ -43,7 +46,7 @@ type OffsetRun struct {
 	Count uint32
 }
 
-// AppendOffset adds an offset to runs. They grow by those that follow one another.
+// AppendOffset adds an offset to runs, extending the last run if the offset is consecutive.
 func AppendOffset(runs []OffsetRun, at message.Offset) []OffsetRun {
 	if n := len(runs); n > 0 && runs[n-1].First+message.Offset(runs[n-1].Count) == at {
 		runs[n-1].Count++
@@ -55,14 +58,14 @@ func AppendOffset(runs []OffsetRun, at message.Offset) []OffsetRun {
 // MaxAcquired bounds the records of one Acquire.
 const MaxAcquired = 1 << 16
 
-// Acquired is what was lent.
+// Acquired is the result of Acquire.
 type Acquired struct {
 	Records []LentRecord // in order of offsets
-	Until   int64        // log time at which they come back, ms
+	Until   int64        // lease expiry in log time, ms
 	Settled message.Offset
 }
 
-// LentRecord is a record that was lent, now for the Count-th time.
+// LeasedRecord is an acquired record. Count is its delivery count, including this delivery.
 type LentRecord struct {
 	Offset message.Offset
 	Count  uint32
@@ -75,12 +78,13 @@ const (
 	newKeyBytes    = 4 + 1
 )
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Acquire) Kind() uint8 { return KindAcquire }
 
-// encode writes the length of the group's name (2), the name, queue (20), holder (8), how long (8), attempt (8), flags (4; bit 0: in order, bit 1:
-// with keys), how often (4), how many (4), from (8), to (8), and three lists of runs: again, gone, new. A list is a count (4), then first offset (8)
-// and count (4) of each. With keys, a count (4) follows, and for each new record its key (4) and whether it waits (1).
+// encode writes the length of the group name (2), the name, queue (20), holder (8), duration (8), attempt (8), flags
+// (4; bit 0: ordered, bit 1: with keys), delivery limit (4), lease limit (4), from (8), to (8), and three lists of
+// runs: again, gone, new. A list is a count (4), then the first offset (8) and count (4) of each run. With keys, a
+// count (4) follows, and for each new record its key (4) and whether it waits (1).
 func (c *Acquire) encode() (head, body []byte) {
 	le := binary.LittleEndian
 	b := appendQueue(fields.AppendText(nil, c.Group), c.Queue)
@@ -151,7 +155,7 @@ func (c *Acquire) apply(s *applying) any {
 		return ErrUnknownQueue
 	}
 	q := s.leasedQueue(OffsetKey{c.Group, c.Queue}, c.From)
-	if q.Next < queue.Start { // what retention has deleted
+	if q.Next < queue.Start { // skip records that retention has deleted
 		q.Next = queue.Start
 	}
 	s.Leases.settleBelow(q, queue.Start)
@@ -172,7 +176,8 @@ func (c *Acquire) apply(s *applying) any {
 	return a
 }
 
-// overtakes says that a record would be lent while another one with its key is out. The proposer has seen none, but time and state have moved on.
+// overtakes reports whether a record would be acquired while another with the same key is in flight. The proposer
+// checked this too, but time and state may have changed since.
 func (c *Acquire) overtakes(s *applying, q *LeasedQueue) (does bool) {
 	held := s.Leases.Held(q, s.time)
 	if !held.Any() {
@@ -188,7 +193,8 @@ func (c *Acquire) overtakes(s *applying, q *LeasedQueue) (does bool) {
 	return does || slices.ContainsFunc(c.Keys, func(k NewKey) bool { return !k.Waits && held.Has(k.Key) })
 }
 
-// lendAgain lends what is free, and what the same acquisition has lent before: that is not counted twice.
+// acquireAgain acquires available records again, and returns records of the same attempt without counting another
+// delivery.
 func (c *Acquire) lendAgain(s *applying, q *LeasedQueue, a *Acquired) {
 	each(c.Gone, func(at message.Offset) {
 		if r := s.Leases.row(LeaseKey{q.ID, at}); r != nil && r.value.Free(s.time) {
@@ -223,7 +229,7 @@ func (c *Acquire) lendAgain(s *applying, q *LeasedQueue, a *Acquired) {
 	})
 }
 
-// lendNew goes on behind what was lent, unless somebody else has done so since.
+// acquireNew acquires undelivered records, unless another acquisition has advanced the queue since the proposal.
 func (c *Acquire) lendNew(s *applying, q *LeasedQueue, a *Acquired) {
 	count := countOf(c.New)
 	if c.From != q.Next || s.Leases.Count(q)+count > int(c.Limit) {
@@ -269,7 +275,7 @@ func each(runs []OffsetRun, do func(message.Offset)) {
 	}
 }
 
-// leasedQueue returns a queue to be changed. A group that was lent nothing of it begins at an offset.
+// leasedQueue returns a group's lease state in a queue for modification. A new one starts at offset begin.
 func (s *applying) leasedQueue(k OffsetKey, begin message.Offset) *LeasedQueue {
 	if q := s.LeasedQueues.change(k); q != nil {
 		return q

@@ -9,33 +9,34 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Append stores a batch at the end of a queue. In the log it is AppendHead bytes, the RocketMQ attributes, and the batch, one after
-// another. Its answer is an *Appended.
+// Append stores a batch at the end of a queue. It is encoded as AppendHead bytes, the RocketMQ attributes, and the
+// batch. Its result is an *Appended.
 type Append struct {
 	Queue         message.Queue
-	Tag           int32 // Java hash of the records' one tag
+	Tag           int32 // Java hash of the records' common tag
 	HasTag        bool
-	LogAppendTime bool // the records' time is the log's
-	Keyless       bool // no record has a key by which it can be found
+	LogAppendTime bool // use the log time as the records' timestamp
+	Keyless       bool // no record has an indexable key
 	Lost          bool // an offline repair has removed the records: the batch is a header and zeros
 	Attributes    []byte
 	Batch         message.Batch
 }
 
-// Appended says where a batch was stored.
+// Appended is the result of an append: where the batch was stored.
 type Appended struct {
 	BaseOffset message.Offset // of the first record; the others follow it
-	// Position is that of the first record; the others follow it. It is 0 for the duplicate of an idempotent producer.
+	// Position is the position of the first record; the others follow it. It is 0 for a duplicate from an idempotent
+	// producer.
 	Position message.Position
-	// Time is the log's, in ms: RocketMQ's store time, and Kafka's log append time.
+	// Time is the log time in ms: RocketMQ's store time, and Kafka's log append time.
 	Time int64
 	// StartOffset is the queue's first offset when the batch was stored.
 	StartOffset message.Offset
-	// Delayed says that records wait for their due time. BaseOffset is -1 if the first one does.
+	// Delayed indicates that some records are not due yet. BaseOffset is -1 if the first record is one of them.
 	Delayed bool
-	// Number is that of a transactional message among those that the shard ever stored; only Store.Prepare gives one.
+	// Number is the sequence number of a transactional message in the shard. Only Store.Prepare sets it.
 	Number int64
-	// Duplicate says that the batch had been stored before: BaseOffset and Time are those of the first time.
+	// Duplicate indicates that the batch was already stored. BaseOffset and Time are those of the original append.
 	Duplicate bool
 }
 
@@ -49,10 +50,11 @@ const (
 	flagLost    = 1 << 2
 )
 
-// hintKeyless spares a look into the batch. Who does not know a hint does without; none was given by earlier programs.
+// hintKeyless lets key indexing skip the batch. Hints are optional: readers ignore unknown ones, and older builds set
+// none.
 const hintKeyless = 1 << 0
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Append) Kind() uint8 { return KindAppend }
 
 func (a *Append) records() int { return a.Batch.Count() }
@@ -60,7 +62,7 @@ func (a *Append) records() int { return a.Batch.Count() }
 // Bytes is the command's size.
 func (a *Append) Bytes() int { return AppendHead + len(a.Attributes) + len(a.Batch) }
 
-// Propose gives the command the form in which the log takes it. The batch was checked, so that the log need not look at it.
+// Propose encodes the command for the log. The batch's CRC has been verified, so the log can reuse it.
 func (a *Append) Propose() raftlog.Command {
 	head, body := a.encode()
 	return raftlog.Command{
@@ -105,9 +107,9 @@ func (a *Append) Head() []byte {
 	return append(b, a.Attributes...)
 }
 
-// decode reads the command. Where it is cut does not matter, as long as the fixed part is whole and the batch is in one piece. The
-// batch's header can be read, its records are not looked at. The log's own checksum covers the bytes, so that of the head is left to
-// ReadAppend.
+// decode parses the command. It may be split anywhere, as long as the fixed part and the batch are each contiguous. The
+// batch's header is readable afterwards; its records are not decoded. The log's checksum already covers the bytes, so
+// only ReadAppend verifies the head's CRC.
 func (a *Append) decode(head, body []byte) error {
 	if len(head) < AppendHead {
 		return ErrUndecodable
@@ -139,8 +141,8 @@ func (a *Append) decode(head, body []byte) error {
 	return nil
 }
 
-// ReadAppend reads a command that comes from a disk in one piece, and checks the head's CRC. The batch's own is the
-// caller's to check.
+// ReadAppend parses a contiguous command read from disk and verifies the head's CRC. The caller must verify the batch's
+// CRC.
 func ReadAppend(b []byte) (a Append, err error) {
 	if err := a.decode(b, nil); err != nil {
 		return a, err
@@ -152,8 +154,8 @@ func ReadAppend(b []byte) (a Append, err error) {
 	return a, nil
 }
 
-// Dated says that retention may go by the records' own times: they come from a Kafka producer that gave them some. Messages of
-// RocketMQ's clients all have attributes, and a RocketMQ broker never asks when a message was born.
+// Dated reports whether retention may use the records' own timestamps, which is the case if a Kafka producer set them.
+// RocketMQ messages always have attributes, and RocketMQ's retention ignores the born timestamp.
 func (a *Append) Dated() bool {
 	return !a.LogAppendTime && a.Attributes == nil && a.Batch.MaxTimestamp() >= 0
 }
@@ -171,12 +173,12 @@ func (a *Append) stores(r *reading) error {
 	return nil
 }
 
-// storable says that the index can describe a batch.
+// storable reports whether a batch fits the index's limits.
 func storable(count int, size uint32) bool {
 	return count > 0 && count <= message.MaxOrdinal && size <= index.MaxSize
 }
 
-// apply stores the batch, unless its queue is unknown or its producer must not.
+// apply stores the batch, unless its queue is unknown or the producer checks reject it.
 func (a *Append) apply(s *applying) any {
 	if err := a.stores(&s.reading); err != nil {
 		return err

@@ -6,15 +6,15 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// BeginTransaction is an append that may begin its producer's transaction in the queue: the coordinator has said that the transaction has
-// the queue. Its answer is an *Appended.
+// BeginTransaction is an append that may begin its producer's transaction in the queue, because the coordinator has
+// verified that the queue is part of the transaction. Its result is an *Appended.
 type BeginTransaction struct {
 	Verification
 	Append Append
 }
 
-// BeginHead is the size of what stands before the append: 0 the last entry that was applied when the coordinator was asked, or the
-// coordinator's term (8), 8 flags (4; bit 0: strict, bit 1: it is the term), 12 CRC-32C of all that (4).
+// BeginHead is the size of the header before the append: 0 the applied index at verification, or the coordinator's term
+// (8), 8 flags (4; bit 0: strict, bit 1: the first field is a term), 12 CRC-32C of the above (4).
 const BeginHead = 16
 
 const (
@@ -22,7 +22,7 @@ const (
 	flagTerm   = 1 << 1
 )
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*BeginTransaction) Kind() uint8 { return KindBeginTransaction }
 
 func (c *BeginTransaction) records() int { return c.Append.Batch.Count() }
@@ -57,7 +57,7 @@ func (c *BeginTransaction) decode(head, body []byte) error {
 	return c.Append.decode(r.Rest, body)
 }
 
-// enter goes on where the append lies.
+// enter advances the location past the header to the append.
 func (c *BeginTransaction) enter(r *reading) {
 	r.place.Offset, r.place.Length = r.place.Offset+BeginHead, r.place.Length-BeginHead
 }

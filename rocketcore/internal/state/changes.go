@@ -6,29 +6,30 @@ import (
 	"sync"
 )
 
-// Change is what became of one thing that the state keeps for groups: a committed offset, or a coordinator's record.
+// Change is a change to the group state: a committed offset or a coordinator record.
 type Change struct {
-	Number    int64     // grows from change to change; see FirstNumber
+	Number    int64     // increases with each change; see FirstNumber
 	Key       OffsetKey // of a committed offset
 	Committed Offset
-	Record    string // the key of a coordinator's record; "": it is a committed offset
-	Value     []byte // never changes
+	Record    string // key of a coordinator record; empty for a committed offset
+	Value     []byte // immutable
 	Gone      bool
 }
 
-// numbersPerMs is how many changes have numbers of their own within one millisecond. Further ones take those of the next.
+// numbersPerMs is the number of change numbers per millisecond. Further changes use those of the next millisecond.
 const numbersPerMs = 1 << 16
 
 // FirstNumber is the lowest number of a change that is applied at a log time, in ms.
 func FirstNumber(ms int64) int64 { return min(max(ms, 0), math.MaxInt64/numbersPerMs-1) * numbersPerMs }
 
-// nextNumber is that of the next change. All replicas give the same numbers: those of the latest changes are state.
+// nextNumber returns the number of the next change. All replicas assign the same numbers, because the last number is
+// part of the state.
 func (s *State) nextNumber() int64 { return max(s.Numbers.last+1, FirstNumber(s.Time)) }
 
-// nextOrder is what a committed offset keeps of the next number.
+// nextOrder returns the part of the next number that a committed offset stores.
 func (s *State) nextOrder() uint16 { return uint16(min(s.nextNumber()-FirstNumber(s.Time), maxOrder)) }
 
-// changed notes a change for those who read what groups did, and returns its number.
+// changed assigns a change its number, adds it to the effects, and returns the number.
 func (s *applying) changed(c Change) int64 {
 	c.Number = s.nextNumber()
 	s.Numbers.last = c.Number
@@ -36,12 +37,12 @@ func (s *applying) changed(c Change) int64 {
 	return c.Number
 }
 
-// Numbers are those of the changes that gave coordinators' records their values; committed offsets have their own. Nodes of earlier releases
-// don't know them, and no replica gets them from a checkpoint while there are such.
+// Numbers maps coordinator records to the numbers of the changes that last set them; committed offsets store their own.
+// Older nodes do not support this table, so it is left out of checkpoints while the cluster has any.
 type Numbers struct {
 	table[string, int64]
 	last int64 // of all changes
-	// Known says whether all nodes know them. Whoever makes a state may replace it.
+	// Known reports whether all nodes support change numbers. The state's owner may replace it.
 	Known func() bool
 }
 
@@ -69,7 +70,7 @@ func (t *Numbers) write(lock sync.Locker, emit func(key, value []byte) error) er
 	return t.table.write(lock, emit)
 }
 
-// set notes which change gave a record its value.
+// set records the number of the change that set a record.
 func (t *Numbers) set(record string, number int64) {
 	if v := t.change(record); v != nil {
 		*v = number
@@ -78,7 +79,7 @@ func (t *Numbers) set(record string, number int64) {
 	}
 }
 
-// Of is the number of the change that gave a record its value; 0: nobody knows.
+// Of returns the number of the change that last set a record, or 0 if it is unknown.
 func (t *Numbers) Of(record string) int64 {
 	if v := t.get(record); v != nil {
 		return *v

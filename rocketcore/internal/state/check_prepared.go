@@ -6,14 +6,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// CheckPrepared counts that the producers of transactional messages are about to be asked what became of them. Its answer is an []int:
-// how often each was asked about, 0 if the message does not wait any more.
+// CheckPrepared counts a status check for each of some transactional messages. Its result is an []int with each
+// message's check count, or 0 if the message is already decided.
 type CheckPrepared struct {
 	storesNothing
 	Positions []message.Position
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*CheckPrepared) Kind() uint8 { return KindCheckPrepared }
 
 // encode writes a count (4), then the position (8) of each.

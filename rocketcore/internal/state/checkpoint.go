@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A checkpoint has records of several kinds, which the first byte of a key tells: one kind for each table, and single ones. New lists
-// them all; docs/format/commands.md has the rest of keys and values.
+// The first byte of a checkpoint record's key is its kind: one kind per table, plus some singleton records. New lists
+// all kinds; docs/format/commands.md specifies the keys and values.
 
 // recordKind writes and reads one kind of a checkpoint's records.
 type recordKind interface {
@@ -20,22 +20,22 @@ type recordKind interface {
 	write(lock sync.Locker, emit func(key, value []byte) error) error
 	release(published bool)
 	restore(key, value []byte) error
-	restored() // all records were restored
+	restored() // called after all records are restored
 	explain(key, value []byte) (Description, error)
 }
 
-// ErrRecord says that a checkpoint's record is malformed.
-var ErrRecord = errors.New("a checkpoint's record is malformed")
+// ErrRecord means that a checkpoint record is malformed.
+var ErrRecord = errors.New("malformed checkpoint record")
 
-// Freeze begins a checkpoint with the state as it is now. It costs the same however much there is.
+// Freeze begins a checkpoint of the current state, in constant time.
 func (s *State) Freeze() {
 	for _, k := range s.kinds {
 		k.freeze()
 	}
 }
 
-// Write emits what had changed when the checkpoint was begun: each key once, nil for what was gone. Meanwhile the state may change while
-// lock is not held.
+// Write emits the records that had changed when Freeze was called: each key once, with a nil value if it was deleted.
+// The state may change concurrently whenever lock is not held.
 func (s *State) Write(lock sync.Locker, emit func(key, value []byte) error) error {
 	for _, k := range s.kinds {
 		if err := k.write(lock, emit); err != nil {
@@ -45,14 +45,15 @@ func (s *State) Write(lock sync.Locker, emit func(key, value []byte) error) erro
 	return nil
 }
 
-// Release ends a checkpoint. If it was not published, the next one has its changes, too.
+// Release ends a checkpoint. If it was not published, the next checkpoint includes its changes.
 func (s *State) Release(published bool) {
 	for _, k := range s.kinds {
 		k.release(published)
 	}
 }
 
-// Restore takes one record of a checkpoint, in any order. known is false if the record is not the state's.
+// Restore loads one checkpoint record; records may come in any order. known is false if the record does not belong to
+// the state.
 func (s *State) Restore(key, value []byte) (known bool, err error) {
 	k := s.kindOf(key)
 	if k == nil {
@@ -61,13 +62,13 @@ func (s *State) Restore(key, value []byte) (known bool, err error) {
 	return true, k.restore(key[1:], value)
 }
 
-// Restored ends a restoration.
+// Restored completes a restore.
 func (s *State) Restored() {
 	for _, k := range s.kinds {
 		k.restored()
 	}
 	if s.Numbers.last == 0 && s.Time > 0 {
-		s.Numbers.last = FirstNumber(s.Time) + numbersPerMs/2 // above those that changes of this millisecond had
+		s.Numbers.last = FirstNumber(s.Time) + numbersPerMs/2 // above the numbers already used in this millisecond
 	}
 }
 
@@ -80,7 +81,7 @@ func (s *State) kindOf(key []byte) recordKind {
 	return nil
 }
 
-// DescribeRecord explains a record of a checkpoint; known is false if it is not the state's.
+// DescribeRecord decodes a checkpoint record. known is false if it does not belong to the state.
 func DescribeRecord(key, value []byte) (d Description, known bool, err error) {
 	k := New(Faults{}).kindOf(key)
 	if k == nil {
@@ -90,10 +91,10 @@ func DescribeRecord(key, value []byte) (d Description, known bool, err error) {
 	return d, true, err
 }
 
-// single is a kind of which there is one record at most.
+// single is a record kind with at most one record.
 type single struct {
 	name     byte
-	encode   func() []byte // nil: there is none
+	encode   func() []byte // returns nil if there is no record
 	decode   func([]byte) error
 	describe func() Description
 	frozen   []byte
@@ -125,7 +126,7 @@ func (r *single) explain(key, value []byte) (Description, error) {
 	return r.describe(), nil
 }
 
-// metaVersion is 2 since committed offsets say when they expire.
+// metaVersion is the version of the checkpoint format. In version 2, committed offsets have an expiry time.
 const metaVersion = 2
 
 func (s *State) encodeMeta() []byte {

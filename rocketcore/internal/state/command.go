@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Kinds of commands. 1 to 127 are the engine's; the log has the others. Never reuse one.
+// Command kinds. 1 to 127 belong to the engine, and the others to the log. Never reuse a kind.
 const (
 	KindAppend          = 1
 	KindOpenQueues      = 2
@@ -26,11 +26,11 @@ const (
 	KindDecide          = 25
 	KindCheckPrepared   = 26
 
-	// Only proposed when all nodes know them: controller.Transactions.
+	// Proposed only if all nodes support them: controller.Transactions.
 	KindBeginTransaction = 32
 	KindEndTransaction   = 33
 
-	// Only proposed when all nodes know them: controller.Leases.
+	// Proposed only if all nodes support them: controller.Leases.
 	KindAcquire     = 40
 	KindSettle      = 41
 	KindMoveLent    = 42
@@ -77,26 +77,27 @@ const Version = 1
 
 // Command is a durable change of a shard. The types are the structs of this package's files, by pointer.
 type Command interface {
-	// Kind is the command's number.
+	// Kind returns the command's kind.
 	Kind() uint8
 
-	// encode writes the command in two parts, one behind the other, so that a batch need not be copied.
+	// encode returns the command as two consecutive parts, so that a batch need not be copied.
 	encode() (head, body []byte)
-	// decode reads the command in two parts, or in one. It may keep the memory.
+	// decode parses the command from one or two parts. It may retain their memory.
 	decode(head, body []byte) error
-	// records is how many positions the command takes in its entry, at most.
+	// records returns the maximum number of positions that the command takes in its entry.
 	records() int
-	// stores adds to r.batches what the command stores, and what it delivers that was stored before. Nothing else knows which bytes of
-	// the log are batches and which positions they have: apply goes by it, and whoever reads the log later. An error says that the
-	// command is refused as a whole, on every replica.
+	// stores adds to r.batches the batches that the command stores or delivers. It is the only definition of which log
+	// bytes are batches and which positions they have; both apply and later readers of the log use it. An error means
+	// that every replica rejects the whole command.
 	stores(r *reading) error
-	// apply changes the state and returns the answer.
+	// apply changes the state and returns the result.
 	apply(a *applying) any
-	// describe tells people what the command says. Whole is its bytes; records asks for single records, too.
+	// describe fills in the description for inspectors. whole is the encoded command; records includes individual
+	// records.
 	describe(d *Description, whole []byte, records bool)
 }
 
-// storesNothing is part of the commands that bring no batches.
+// storesNothing is embedded in commands without batches.
 type storesNothing struct{}
 
 func (storesNothing) records() int          { return 0 }
@@ -110,7 +111,7 @@ func Name(kind uint8) string {
 	return "unknown"
 }
 
-// Propose gives a command the form in which the log takes it.
+// Propose encodes a command for the log.
 func Propose(c Command) raftlog.Command {
 	head, body := c.encode()
 	if len(head) > raftlog.MaxHead {
@@ -119,7 +120,7 @@ func Propose(c Command) raftlog.Command {
 	return raftlog.Command{Kind: c.Kind(), Version: Version, Weight: uint32(c.records()), Head: head, Body: body}
 }
 
-// decode reads a command of the log, which says the same to every version that knows its kind.
+// decode parses a command of the log. A command has the same meaning in every version that supports its kind.
 func decode(kind, version uint8, head, body []byte) (Command, error) {
 	if version != Version || int(kind) >= len(commands) || commands[kind].make == nil {
 		return nil, ErrUndecodable
@@ -131,7 +132,7 @@ func decode(kind, version uint8, head, body []byte) (Command, error) {
 	return c, nil
 }
 
-// Fields that several commands have.
+// Fields shared by several commands.
 
 const queueBytes = 16 + 4
 
@@ -140,13 +141,13 @@ func appendQueue(b []byte, q message.Queue) []byte {
 	return binary.LittleEndian.AppendUint32(b, uint32(q.Number))
 }
 
-// reader takes fields off a command.
+// reader reads the fields of a command.
 type reader struct{ fields.Reader }
 
-// read begins with a command in two parts.
+// read returns a reader for a command in two parts.
 func read(head, body []byte) reader { return reader{fields.Reader{Rest: join(head, body)}} }
 
-// join copies only if both parts have something.
+// join concatenates the parts, copying only if both are non-empty.
 func join(head, body []byte) []byte {
 	switch {
 	case len(head) == 0:
@@ -164,7 +165,7 @@ func (r *reader) queue() message.Queue {
 	return q
 }
 
-// end says whether everything was there, and nothing more.
+// end returns an error unless the command was read completely and exactly.
 func (r *reader) end() error {
 	if !r.Whole() {
 		return ErrUndecodable

@@ -17,7 +17,7 @@ var (
 	q2 = message.Queue{Topic: message.TopicID{0xff, 15: 9}, Number: -1}
 )
 
-// appendOf is an append of so many records.
+// appendOf returns an Append with the given number of records.
 func appendOf(records int, attributes []byte) Append {
 	list := make([]message.Record, records)
 	for i := range list {
@@ -28,7 +28,7 @@ func appendOf(records int, attributes []byte) Append {
 	}
 }
 
-// scheduleOf has a batch of so many records for each count, with what decode adds.
+// scheduleOf returns a Schedule with one batch per record count, including the fields that decode sets.
 func scheduleOf(counts ...int) *Schedule {
 	c := &Schedule{}
 	offset := uint32(ScheduleHead(len(counts)))
@@ -117,7 +117,7 @@ func whole(c Command) []byte {
 	return append(bytes.Clone(head), body...)
 }
 
-// TestCommandsReadWhatTheyWrite reads each command in one part, in two, and cut off.
+// TestCommandsRoundTrip decodes each command from one part, from two parts, and truncated.
 func TestCommandsReadWhatTheyWrite(t *testing.T) {
 	kinds := map[uint8]bool{}
 	for _, c := range samples() {
@@ -134,10 +134,10 @@ func TestCommandsReadWhatTheyWrite(t *testing.T) {
 			t.Errorf("%s of another version: %v", name, err)
 		}
 		if _, coordinate := c.(*Coordinate); coordinate || c.Kind() == KindCommitOffsets {
-			continue // may end behind each part
+			continue // may validly end after any element
 		}
 		if slices.Contains([]uint8{KindAppend, KindPrepare, KindOnce, KindBeginTransaction, KindMoveLent}, c.Kind()) {
-			continue // ends with a batch, whose length is its own
+			continue // ends with a batch, which has its own length
 		}
 		if c.Kind() == KindSkip {
 			continue // doubles as padding of any length
@@ -155,7 +155,7 @@ func TestCommandsReadWhatTheyWrite(t *testing.T) {
 	}
 }
 
-// TestHeadsAreChecked flips each bit of what stands before a batch.
+// TestHeadsAreChecked flips each bit of the header before a batch.
 func TestHeadsAreChecked(t *testing.T) {
 	flip := func(name string, b []byte, n int, read func([]byte) error) {
 		for i := range n * 8 {
@@ -196,7 +196,7 @@ func TestHeadsAreChecked(t *testing.T) {
 	}
 }
 
-// TestImpossibleCommands wants what no proposer means to be no command.
+// TestImpossibleCommands checks that commands that no proposer would create fail to decode.
 func TestImpossibleCommands(t *testing.T) {
 	fire := func(spoil func(*Fire)) Command {
 		c := fireOf()
@@ -247,7 +247,7 @@ func TestImpossibleCommands(t *testing.T) {
 	}
 }
 
-// TestCoordinateEndsBehindSteps cuts a command off everywhere.
+// TestTruncatedCoordinate truncates a command at every byte. Only step boundaries are valid.
 func TestCoordinateEndsBehindSteps(t *testing.T) {
 	c := coordinateOf()
 	b := AppendTerm(nil, c.Term)
@@ -263,7 +263,7 @@ func TestCoordinateEndsBehindSteps(t *testing.T) {
 	}
 }
 
-// FuzzCommands wants no panic, and nothing but the canonical form to be accepted, where there is one.
+// FuzzCommands checks that decoding never panics, and accepts only the canonical encoding where one exists.
 func FuzzCommands(f *testing.F) {
 	for _, c := range samples() {
 		f.Add(c.Kind(), whole(c))
@@ -275,7 +275,7 @@ func FuzzCommands(f *testing.F) {
 			return
 		}
 		again, b := whole(c), bytes.Clone(b)
-		sameAppend := func(at int) { // hints may be unknown, and the CRC is ReadAppend's to check
+		sameAppend := func(at int) { // hints may be unknown, and only ReadAppend checks the CRC
 			copy(again[at+22:at+24], b[at+22:at+24])
 			copy(again[at+32:at+36], b[at+32:at+36])
 		}
@@ -300,7 +300,7 @@ func FuzzCommands(f *testing.F) {
 	})
 }
 
-// FuzzRecords wants a checkpoint's records to be written as they were read.
+// FuzzRecords checks that checkpoint records round-trip.
 func FuzzRecords(f *testing.F) {
 	s := New(Faults{})
 	for i := range int32(7) {

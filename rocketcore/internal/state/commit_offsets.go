@@ -7,16 +7,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// CommitOffsets stores committed offsets of groups. The time of a commit is the entry's.
+// CommitOffsets stores committed offsets of groups. The commit time is the entry's log time.
 type CommitOffsets struct {
 	storesNothing
 	Commits []Commit
 }
 
-// Commit is one committed offset. It lowers the offset only if it says so.
+// Commit is one committed offset. It lowers the offset only if Rewind is set.
 //
-// With Lent it is how far a group has settled all that its members were lent, and void if somebody else has committed since: that is then where the
-// group goes on. Metadata tells the two apart.
+// With FromLeases, it is the offset below which the group has acknowledged all leases. It is then ignored if another
+// kind of commit was stored since, which becomes the group's position. The metadata distinguishes the two kinds.
 type Commit struct {
 	Group       string
 	Queue       message.Queue
@@ -24,10 +24,10 @@ type Commit struct {
 	LeaderEpoch int32
 	Rewind      bool
 	Metadata    string
-	Lent        bool // its metadata is LentMetadata
+	Lent        bool // Metadata is LeaseMetadata
 }
 
-// LentMetadata is the metadata of committed offsets that follow from what members of groups were lent.
+// LeaseMetadata is the metadata of committed offsets that are derived from leases.
 const LentMetadata = "lent"
 
 const (
@@ -37,12 +37,12 @@ const (
 
 const commitBytes = queueBytes + 8 + 4 + 1 + 2
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*CommitOffsets) Kind() uint8 { return KindCommitOffsets }
 
-// encode writes commits, those of one group side by side sharing its name: for each group a length (2), the name, a count (4), and for
-// each commit queue (20), offset (8), leader epoch (4), flags (1, bit 0 = rewind, bit 1 = lent), length of metadata (2), metadata. Names and metadata
-// are shorter than 64 KiB.
+// encode writes the commits, with adjacent commits of one group sharing its name. For each group: name length (2),
+// name, count (4); and for each commit: queue (20), offset (8), leader epoch (4), flags (1; bit 0: rewind, bit 1: from
+// leases), metadata length (2), metadata. Names and metadata are shorter than 64 KiB.
 func (c *CommitOffsets) encode() (head, body []byte) {
 	le := binary.LittleEndian
 	var b []byte

@@ -7,15 +7,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Coordinate is what a coordinator has decided: records of its own, and groups' committed offsets. All of it is done, or nothing: if the
-// entry's term is not Term, the coordinator was one of another leadership. Term 0 goes with any.
+// Coordinate atomically applies a coordinator's update: its own records, and committed offsets of groups. It is
+// rejected if the entry's term is not Term, because the coordinator then belongs to another leadership. Term 0 matches
+// any term.
 type Coordinate struct {
 	storesNothing
 	Term  uint64
 	Steps []Step
 }
 
-// Step is one change. Which fields count is said with the kinds.
+// Step is one change. The step kinds list the fields that they use.
 type Step struct {
 	Kind        uint8
 	Name        string // the record's key, or the group
@@ -30,10 +31,10 @@ type Step struct {
 
 // Kinds of steps.
 const (
-	StepPut       = 1 // Name, Value: which is not empty
+	StepPut       = 1 // Name, Value (not empty)
 	StepDelete    = 2 // Name
 	StepCommit    = 3 // Name, Queue, Offset, LeaderEpoch, Expires, Metadata
-	StepForget    = 4 // Name, Queue, Time: of the commit that is meant, 0 means whichever
+	StepForget    = 4 // Name, Queue, Time (commit time to match; 0 matches any)
 	StepForgetAll = 5 // Name
 )
 
@@ -42,7 +43,7 @@ var stepNames = [...]string{
 	StepPut: "put", StepDelete: "delete", StepCommit: "commit", StepForget: "forget", StepForgetAll: "forget-all",
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Coordinate) Kind() uint8 { return KindCoordinate }
 
 func (c *Coordinate) encode() (head, body []byte) {

@@ -7,31 +7,31 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Decide says what becomes of transactional messages. What is delivered goes to the queue that each batch names: its own, or one for what
-// nobody decided about. Its answer is a Decisions.
+// Decide resolves transactional messages. A delivered message goes to the queue that its batch names: its own, or the
+// queue for discarded messages. The result is a Decisions.
 type Decide struct {
 	Outcome Outcome
 	Queues  []QueueID
 	Batches []HiddenBatch // with PreparedDue
 }
 
-// Outcome is what becomes of a transactional message.
+// Outcome is the decision about a transactional message.
 type Outcome uint8
 
-// Outcomes. The numbers stand in commands and checkpoints.
+// Outcomes. Their values are stored in commands and checkpoints.
 const (
 	Undecided       Outcome = iota
 	OutcomeCommit           // delivered to its queue
-	OutcomeRollback         // forgotten
-	OutcomeDiscard          // delivered to a queue for what nobody decided about
+	OutcomeRollback         // dropped
+	OutcomeDiscard          // delivered to a queue for undecided messages
 
 	outcomes
 )
 
-// known says that a number is a decision.
+// known reports whether o is a valid decision.
 func (o Outcome) known() bool { return o > Undecided && o < outcomes }
 
-// Delivers says that the message becomes visible somewhere.
+// Delivers reports whether the outcome makes the message visible in a queue.
 func (o Outcome) Delivers() bool { return o == OutcomeCommit || o == OutcomeDiscard }
 
 // String names an outcome as users see it.
@@ -45,7 +45,7 @@ func (o Outcome) String() string {
 // Decisions has for each transactional message nil, a *DecidedError, or another error.
 type Decisions []error
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Decide) Kind() uint8 { return KindDecide }
 
 func (c *Decide) records() int { return countHidden(c.Batches) }
@@ -55,7 +55,7 @@ func (c *Decide) encode() (head, body []byte) {
 	return nil, appendHidden(binary.LittleEndian.AppendUint32(nil, uint32(c.Outcome)), c.Queues, c.Batches)
 }
 
-// decode does not mind an outcome that is not known.
+// decode accepts unknown outcomes; apply rejects them.
 func (c *Decide) decode(head, body []byte) error {
 	r := read(head, body)
 	outcome := r.U32()

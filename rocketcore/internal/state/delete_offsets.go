@@ -5,7 +5,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// DeleteOffsets forgets a group's committed offsets in some queues, or in all.
+// DeleteOffsets deletes a group's committed offsets in some or all queues.
 type DeleteOffsets struct {
 	storesNothing
 	Group  string
@@ -13,7 +13,7 @@ type DeleteOffsets struct {
 	Queues []message.Queue
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*DeleteOffsets) Kind() uint8 { return KindDeleteOffsets }
 
 // encode writes the length of the group's name (2), the name, 1 for all (1), and the queues.

@@ -2,13 +2,13 @@ package state
 
 import "github.com/duolog/duolog/rocketcore/message"
 
-// DeleteQueues deletes queues and what is known of their producers and transactional messages.
+// DeleteQueues deletes queues, with their producer state, leases and transactional messages.
 type DeleteQueues struct {
 	storesNothing
 	Queues []message.Queue
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*DeleteQueues) Kind() uint8 { return KindDeleteQueues }
 
 func (c *DeleteQueues) encode() (head, body []byte) { return nil, encodeQueues(nil, c.Queues) }

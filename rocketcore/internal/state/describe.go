@@ -7,8 +7,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Description is what some bytes mean, for inspectors: a name, fields in the order of the bytes, and parts with fields of
-// their own.
+// Description is a decoded structure for inspection tools: a name, fields in encoding order, and nested parts.
 type Description struct {
 	Name   string
 	Fields []Field
@@ -21,7 +20,7 @@ type Field struct {
 	Value any // a number, a string or a bool
 }
 
-// Describe explains a command, down to the records if records is true.
+// Describe decodes a command, including its records if records is true.
 func Describe(kind, version uint8, head, body []byte, records bool) (Description, error) {
 	d := Description{Name: Name(kind)}
 	if version != Version {
@@ -51,7 +50,7 @@ func queueFields(q message.Queue) []Field {
 	return []Field{{"topic", q.Topic.String()}, {"queue", q.Number}}
 }
 
-// KeyFields are those of a hidden batch's key.
+// KeyFields returns the fields of a hidden batch's key.
 func KeyFields(prefix string, k HiddenKey) []Field {
 	return []Field{{prefix + "due", k.Due}, {prefix + "position", message.Position(k.At).String()}}
 }
@@ -92,7 +91,7 @@ func describeRecord(r *message.Record) Description {
 	return d
 }
 
-// bytesOrNull writes bytes as a quoted Go string, so that any byte can be told.
+// bytesOrNull formats bytes as a quoted Go string, so that every byte is visible.
 func bytesOrNull(b []byte) string {
 	if b == nil {
 		return "null"
@@ -118,13 +117,13 @@ func describeAttributes(encoded []byte) (parts []Description) {
 
 func checksum(b []byte) uint32 { return crc32c.Sum(b) }
 
-// Damage says what is wrong with a stored batch that should be one of count records; "" if nothing is.
+// Corruption describes the defect of a stored batch that should have count records, or returns "" if it is intact.
 func Damage(b message.Batch, count int) string {
 	switch {
 	case len(b) < message.BatchHeaderBytes || int(b.Length())+12 != len(b):
-		return "the batch's length is not that of the command"
+		return "the batch's length does not match the command"
 	case b.Magic() != 2:
-		return "the batch is not of format version 2"
+		return "the batch's format version is not 2"
 	case b.Count() != count:
 		return fmt.Sprintf("the batch has %d records, the index says %d", b.Count(), count)
 	case checksum(b[message.CRCFrom:]) != b.CRC():

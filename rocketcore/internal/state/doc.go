@@ -1,19 +1,19 @@
-// Package state is the durable behaviour of a shard: its state, and the commands that change it. It is pure. The same entries of the log
-// give the same state and the same answers on every replica; no clock, no file and no setting is read.
+// Package state is a shard's replicated state machine: its state, and the commands that change it. It is deterministic:
+// the same log entries give the same state and results on every replica, and it reads no clock, file or setting.
 //
-// Each command has a file of its own, which says how the command is written, what it stores, what it changes, and how it reads to
-// people. command.go has the table of all. The state is made of tables (table.go), each of which has a file that says what its rows are
-// and how they stand in a checkpoint.
+// Each command has its own file, which defines its encoding, the batches it stores, its effect on the state, and its
+// description for inspectors. command.go lists all commands. The state consists of tables (table.go), each with a file
+// that defines its rows and their checkpoint encoding.
 //
 //	proposal := state.Propose(&state.Trim{Starts: starts})   // for the log
 //
 //	results := make([]any, len(entry.Commands))
-//	effects := s.Apply(entry, results)                       // the only way in which a State changes
+//	effects := s.Apply(entry, results)                       // the only way to change a State
 //	q := s.Queues.Get(key)
 //
-//	for b := range state.Batches(entry) { … }                // what an entry of the log stored or delivered, for whoever reads the log
+//	for b := range state.Batches(entry) { … }                // the batches that an entry stored or delivered
 //
-//	s.Freeze(); s.Write(lock, emit); s.Release(true)         // a checkpoint, while the state changes on
+//	s.Freeze(); s.Write(lock, emit); s.Release(true)         // a checkpoint, concurrent with Apply
 //
-// A State is for one goroutine that applies; others may read it while nothing is applied. Its owner has the lock.
+// One goroutine applies entries to a State; others may read it between entries. The owner provides the lock.
 package state

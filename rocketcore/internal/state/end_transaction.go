@@ -8,35 +8,35 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// EndTransaction ends a producer's transaction in queues, by a control batch at the end of each. Its answer is an Ended.
+// EndTransaction ends a producer's transaction in queues by appending a control batch to each. Its result is an Ended.
 type EndTransaction struct {
-	// Term is the leadership under which the coordinator asked for it. Under another one it is void: the producer may have begun another
-	// transaction since.
+	// Term is the leader term in which the coordinator sent the request. In any other term the command is rejected,
+	// because the producer may have begun another transaction since.
 	Term             uint64
 	ProducerID       int64
 	ProducerEpoch    int16
 	CoordinatorEpoch int32
 	Commit           bool
-	// Bumped says that the epoch is not that of the transaction, but the one which the producer has from then on.
+	// Bumped indicates that the epoch is the producer's next epoch rather than the transaction's.
 	Bumped bool
 	Queues []EndedQueue
 }
 
 // EndedQueue is one queue of an EndTransaction.
 type EndedQueue struct {
-	// Begun is the transaction's first offset there, as the proposer knew it; -1: it has none. So the log says by itself what was
-	// committed or aborted.
+	// Begun is the transaction's first offset in the queue as seen by the proposer, or -1 if it has none. With it, the
+	// log alone determines which records were committed or aborted.
 	Begun message.Offset
-	// Marker is the control batch. All have the same size.
+	// Marker is the control batch. All markers have the same size.
 	Marker Append
 }
 
-// Ended has for each queue why the transaction was not ended there, or nil.
+// Ended holds one error per queue, which is nil if the transaction was ended there.
 type Ended []error
 
-// endHead is the size of what stands before the queues: 0 term (8), 8 producer id (8), 16 producer epoch (2), 18 flags (2; bit 0: commit, bit 1:
-// bumped), 20 coordinator epoch (4), 24 size of each append (4), 28 number of queues (4). Then come the first offset of each (8), CRC-32C of all
-// that (4), and the appends.
+// endHead is the size of the header before the queues: 0 term (8), 8 producer ID (8), 16 producer epoch (2), 18 flags
+// (2; bit 0: commit, bit 1: bumped), 20 coordinator epoch (4), 24 size of each append (4), 28 number of queues (4). It
+// is followed by the first offset in each queue (8), a CRC-32C of the above (4), and the appends.
 const endHead = 32
 
 const (
@@ -44,7 +44,7 @@ const (
 	flagBumped = 1 << 1
 )
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*EndTransaction) Kind() uint8 { return KindEndTransaction }
 
 func (c *EndTransaction) records() int { return len(c.Queues) }
@@ -70,7 +70,7 @@ func (c *EndTransaction) encode() (head, body []byte) {
 	return nil, b
 }
 
-// offset is where the i-th append stands in the command.
+// offset returns the byte offset of the i-th append in the command.
 func (c *EndTransaction) offset(i int, size uint32) uint32 {
 	return endHead + uint32(len(c.Queues))*8 + 4 + uint32(i)*size
 }
@@ -112,7 +112,7 @@ func (c *EndTransaction) stores(r *reading) error {
 	endings := make([]index.Ending, len(c.Queues))
 	for i := range c.Queues {
 		q := &c.Queues[i]
-		at, _ := r.number(1) // there is room for all
+		at, _ := r.number(1) // cannot fail: checked above
 		endings[i] = index.Ending{First: int64(q.Begun), Producer: c.ProducerID, At: uint64(at), Aborted: !c.Commit}
 		here := r.place
 		size := uint32(q.Marker.Bytes())

@@ -7,48 +7,47 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Errors with which commands are answered; package rocketcore shows them to its callers.
+// Errors returned as command results. Package rocketcore re-exports them.
 var (
 	ErrUndecodable          = errors.New("the command cannot be decoded")
 	ErrUnknownQueue         = errors.New("the shard holds no such queue")
 	ErrOffsetOutOfRange     = errors.New("the offset is outside of the queue's range")
 	ErrInvalidBatch         = errors.New("the batch is invalid")
 	ErrOutOfOrderSequence   = errors.New("the batch's sequence does not follow the producer's last one")
-	ErrInvalidProducerEpoch = errors.New("the producer's epoch is older than the one that the queue knows")
-	ErrNoTransaction        = errors.New("the producer has no open transaction to which the batch could belong")
+	ErrInvalidProducerEpoch = errors.New("the producer's epoch is older than its current epoch")
+	ErrNoTransaction        = errors.New("the producer has no open transaction for this batch")
 	ErrOpenTransaction      = errors.New("the producer has an open transaction, and the batch does not belong to it")
 	ErrFencedCoordinator    = errors.New("a newer coordinator has ended a transaction of the producer")
-	ErrTooManyTransactions  = errors.New("as many producers have open transactions as the shard can know")
-	ErrStaleEnd             = errors.New("the producer's transaction begins elsewhere than its end says")
-	ErrBusy                 = errors.New("the shard has more to write than its bound allows")
+	ErrTooManyTransactions  = errors.New("too many producers have open transactions in this shard")
+	ErrStaleEnd             = errors.New("the first offset of the producer's transaction has changed")
+	ErrBusy                 = errors.New("the shard has too many pending writes")
 	ErrNotLeader            = errors.New("this replica does not lead the shard")
-	ErrStaleFire            = errors.New("what was scheduled up to there has been delivered in between")
-	ErrTooManyPrepared      = errors.New("too many transactional messages wait for a decision")
-	ErrNotPrepared          = errors.New("no transactional message waits at this position")
-	ErrDecided              = errors.New("the transactional message was decided before")
-	ErrNotLent              = errors.New("the record is not lent, or somebody else has got it since")
-	ErrSettled              = errors.New("the group has settled the record before")
+	ErrStaleFire            = errors.New("the delayed batches in this range were already delivered")
+	ErrTooManyPrepared      = errors.New("too many undecided transactional messages")
+	ErrNotPrepared          = errors.New("no undecided transactional message at this position")
+	ErrDecided              = errors.New("the transactional message is already decided")
+	ErrNotLent              = errors.New("the record is not in flight, or another consumer has acquired it")
+	ErrSettled              = errors.New("the group has already acknowledged the record")
 )
 
-// TooManyPreparedError is ErrTooManyPrepared in the words that users see.
+// TooManyPreparedError is ErrTooManyPrepared with a message for users.
 type TooManyPreparedError struct{ Limit int }
 
 func (e *TooManyPreparedError) Error() string {
-	return fmt.Sprintf("%d transactional messages wait for a decision in this shard, which is the limit (rocketmq.transaction.pending.max): "+
-		"their producers must commit them or roll them back", e.Limit)
+	return fmt.Sprintf("this shard has reached its limit of %d undecided transactional messages (rocketmq.transaction.pending.max): their producers must commit them or roll them back", e.Limit)
 }
 
 // Is makes errors.Is(err, ErrTooManyPrepared) true.
 func (e *TooManyPreparedError) Is(target error) bool { return target == ErrTooManyPrepared }
 
-// DecidedError is ErrDecided with what was decided.
+// DecidedError is ErrDecided with the earlier decision.
 type DecidedError struct {
 	Position message.Position
 	Outcome  Outcome
 }
 
 func (e *DecidedError) Error() string {
-	return fmt.Sprintf("the transactional message at %s was decided before: %s", e.Position, e.Outcome)
+	return fmt.Sprintf("the transactional message at %s is already decided: %s", e.Position, e.Outcome)
 }
 
 // Is makes errors.Is(err, ErrDecided) true.

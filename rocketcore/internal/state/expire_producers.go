@@ -2,13 +2,13 @@ package state
 
 import "encoding/binary"
 
-// ExpireProducers forgets the idempotent producers whose last batch in a queue was stored before a log time.
+// ExpireProducers deletes the state of idempotent producers whose last batch in a queue was stored before a log time.
 type ExpireProducers struct {
 	storesNothing
 	Before int64 // ms
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*ExpireProducers) Kind() uint8 { return KindExpireProducers }
 
 func (c *ExpireProducers) encode() (head, body []byte) {

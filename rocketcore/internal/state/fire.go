@@ -1,14 +1,14 @@
 package state
 
-// Fire delivers the scheduled batches that have fallen due: all whose keys lie above From, up to UpTo. It is void unless everything up to
-// From, and nothing beyond, was delivered when its turn has come.
+// Fire delivers the delayed batches that are due: all with keys in (From, UpTo]. It is rejected unless exactly the
+// batches up to From have been delivered when it is applied.
 type Fire struct {
 	From, UpTo HiddenKey
 	Queues     []QueueID
 	Batches    []HiddenBatch // ascending by key, between From and UpTo
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Fire) Kind() uint8 { return KindFire }
 
 func (c *Fire) records() int { return countHidden(c.Batches) }

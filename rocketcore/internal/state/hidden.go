@@ -7,30 +7,31 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Hidden batches are stored and have no offsets yet, so that no reader of their queue sees them: scheduled ones wait for their time,
-// prepared ones (of transactions) for their producer. The index has them in the order of due times. Several commands are about them.
+// A hidden batch is stored but has no offsets yet, so readers of its queue do not see it. It is either scheduled
+// (delayed until its due time) or prepared (a transactional message awaiting its producer's decision). The index orders
+// hidden batches by due time. Several commands refer to them.
 
-// HiddenKey is where a hidden batch stands in the order of due times.
+// HiddenKey is the sort key of a hidden batch: due time, then position.
 type HiddenKey = index.HiddenKey
 
-// PreparedDue stands for a due time where transactional messages are among what is hidden: they have none.
+// PreparedDue is the due time in the keys of transactional messages, which have none.
 const PreparedDue = -1
 
-// HiddenBatch is a hidden batch that a command is about.
+// HiddenBatch is a command's reference to a hidden batch.
 type HiddenBatch struct {
 	Due    int64
 	At     uint64 // position of its first record
-	Queue  uint32 // number in the command's queues
+	Queue  uint32 // index in the command's queues
 	Count  uint32 // records
-	Size   uint32 // of what a reader of the batch reads
+	Size   uint32 // of the append command
 	Tag    int32
 	HasTag bool
 }
 
-// Key is where the batch stands in the order of due times.
+// Key returns the batch's sort key.
 func (b *HiddenBatch) Key() HiddenKey { return HiddenKey{Due: b.Due, At: b.At} }
 
-// QueueID is a queue with its number, so that one that was deleted and opened again is not taken for it.
+// QueueID is a queue with its ID, which distinguishes it from a deleted and recreated queue.
 type QueueID struct {
 	Key message.Queue
 	ID  uint64
@@ -41,7 +42,7 @@ const (
 	hiddenBatchBytes = 36
 )
 
-// countHidden is the number of records.
+// countHidden returns the total number of records.
 func countHidden(batches []HiddenBatch) int {
 	n := 0
 	for i := range batches {
@@ -57,8 +58,8 @@ func appendKey(b []byte, k HiddenKey) []byte {
 
 func (r *reader) key() HiddenKey { return HiddenKey{Due: r.I64(), At: r.U64()} }
 
-// appendHidden writes a count (4) of queues, each with its number (20 + 8), and a count (4) of batches: due (8), position (8), number
-// in the queues (4), records (4), bytes (4), tag (4), 1 if there is a tag (4).
+// appendHidden writes a count (4) of queues, each with its ID (20 + 8), and a count (4) of batches: due (8), position
+// (8), queue index (4), records (4), bytes (4), tag (4), 1 if there is a tag (4).
 func appendHidden(b []byte, queues []QueueID, batches []HiddenBatch) []byte {
 	le := binary.LittleEndian
 	b = le.AppendUint32(b, uint32(len(queues)))
@@ -94,7 +95,8 @@ func (r *reader) hidden() ([]QueueID, []HiddenBatch) {
 	return queues, batches
 }
 
-// deliver is what a command stores that delivers hidden batches: the records take new positions, also those of batches that are refused.
+// deliver implements stores for commands that deliver hidden batches. The records take new positions, even if their
+// batch is rejected.
 func (r *reading) deliver(queues []QueueID, batches []HiddenBatch) error {
 	next := r.next
 	for i := range batches {
@@ -104,7 +106,7 @@ func (r *reading) deliver(queues []QueueID, batches []HiddenBatch) error {
 	}
 	for i := range batches {
 		b := &batches[i]
-		at, _ := r.number(int(b.Count)) // there is room for all
+		at, _ := r.number(int(b.Count)) // cannot fail: checked above
 		to := &queues[b.Queue]
 		r.batches = append(r.batches, Batch{
 			Command: r.command, At: at, Group: at, Queue: to.Key, Count: int(b.Count), Delivers: b, QueueID: to.ID,
@@ -113,11 +115,11 @@ func (r *reading) deliver(queues []QueueID, batches []HiddenBatch) error {
 	return nil
 }
 
-// deliver gives a hidden batch its offsets, if it may have them, and returns the queue.
+// deliver assigns offsets to a hidden batch if allowed is set, and returns the queue.
 func (s *applying) deliver(b *Batch, may bool) *Queue {
 	row := s.Queues.row(b.Queue)
 	if row == nil || row.value.ID != b.QueueID {
-		return nil // who reads the log later sees that by itself
+		return nil // readers of the log detect this from the queue ID
 	}
 	if !may {
 		s.Refused.add(b.At)
@@ -129,7 +131,7 @@ func (s *applying) deliver(b *Batch, may bool) *Queue {
 	return &row.value
 }
 
-// deliverScheduled gives a scheduled batch its offsets, if it may have them.
+// deliverScheduled assigns offsets to a delayed batch if allowed is set.
 func (s *applying) deliverScheduled(b *Batch, may bool) bool {
 	q := s.deliver(b, may)
 	if q == nil {

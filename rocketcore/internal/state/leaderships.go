@@ -2,18 +2,18 @@ package state
 
 import "github.com/duolog/duolog/raftlog"
 
-// Leadership is the first entry with commands that was stored under a term. Its time is what apply saw: within a leadership the log's time
-// rises by itself, but the first leader's clock may have been ahead of the next one's, and then apply holds it.
+// Leadership is the first entry with commands in a term. Time is the entry's time as applied. Within a term the log
+// time increases, but a new leader's clock may be behind its predecessor's, and apply then holds the time constant.
 type Leadership struct {
 	Term  raftlog.Term
 	First uint64 // index of that entry
 	Time  int64
 }
 
-// Leaderships are those that wrote something which is still kept, in order. The list is replaced, never changed in place.
+// Leaderships lists, in order, the terms that have retained entries. The list is copy-on-write.
 type Leaderships []Leadership
 
-// begin notes a leadership with its first entry, and says whether this is one.
+// begin records a new term if e is its first entry, and reports whether it is.
 func (l *Leaderships) begin(e *raftlog.Entry) bool {
 	n := len(*l)
 	if n > 0 && (*l)[n-1].Term == e.Term {
@@ -33,10 +33,10 @@ func (l Leaderships) At(index uint64) Leadership {
 	return Leadership{}
 }
 
-// Correct gives an entry that was read from the log the time that apply saw.
+// Correct sets the time of an entry read from the log to the time at which it was applied.
 func (l Leaderships) Correct(e *raftlog.Entry) { e.Time = max(e.Time, l.At(uint64(e.Index)).Time) }
 
-// Prune forgets the leaderships that were only needed for entries below index.
+// Prune drops the leaderships that are needed only for entries below index.
 func (l *Leaderships) Prune(index uint64) {
 	n := 0
 	for n+1 < len(*l) && (*l)[n+1].First <= index {

@@ -1,18 +1,20 @@
 package state
 
-// Records are lent in order of their queue, or in order of their message group. One rule does both: nobody gets a record while another one with the
-// same OrderKey is out. A record without a key keeps its place in the whole queue.
+// Ordered consumption is either per queue or per message group. One rule covers both: a record cannot be acquired while
+// another with the same OrderKey is in flight. A record without a key is ordered against the whole queue.
 
-// OrderKey is a hash of a record's message group; 0: it has none. Two message groups with the same hash only wait for each other.
+// OrderKey is the hash of a record's message group, or 0 if it has none. A collision only makes two message groups wait
+// for each other.
 type OrderKey uint32
 
-// Held are the keys of the records that are out: a member has them, or they come again later.
+// Held is the set of order keys with a record in flight: held by a member, or awaiting redelivery.
 type Held struct {
 	all  bool
 	keys map[OrderKey]struct{}
 }
 
-// Held finds out which keys are out in a queue at a time. While a record without a key is not settled, one that is out holds them all.
+// Held returns the keys in flight in a queue at a given time. While a record without a key is unacknowledged, any
+// in-flight record holds all keys.
 func (t *Leases) Held(q *LeasedQueue, now int64) (h Held) {
 	out, keyless := false, false
 	for _, l := range t.Of(q) {
@@ -30,7 +32,7 @@ func (t *Leases) Held(q *LeasedQueue, now int64) (h Held) {
 	return h
 }
 
-// Has says that records with a key have to wait.
+// Has reports whether records with a key must wait.
 func (h *Held) Has(k OrderKey) bool {
 	if h.all || k == 0 {
 		return h.Any()
@@ -39,8 +41,8 @@ func (h *Held) Has(k OrderKey) bool {
 	return held
 }
 
-// Any says that something is out.
+// Any reports whether any record is in flight.
 func (h *Held) Any() bool { return h.all || len(h.keys) > 0 }
 
-// All says that every record has to wait.
+// All reports whether every record must wait.
 func (h *Held) All() bool { return h.all }

@@ -10,50 +10,52 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// LeasedQueue is how a group stands in a queue whose records are lent to its members one by one. What lies below Next was lent or passed
-// over, and is settled unless it has a Lease. So memory follows what is not settled, however far that reaches.
+// LeasedQueue is a group's lease state in a queue. Every record below Next was acquired or skipped, and is acknowledged
+// unless it has a Lease. Memory is therefore proportional to the unacknowledged records, however far apart they are.
 type LeasedQueue struct {
-	ID       uint64 // its number, which no other has, nor any queue
+	ID       uint64 // unique among leased queues and queues
 	Next     message.Offset
-	Acquired int64 // log time at which records were lent last, ms
-	// Attempt is the name of the latest acquisition, if it has one, and Holder who has its records.
+	Acquired int64 // log time of the last acquisition, ms
+	// Attempt and Holder identify the latest acquisition. Attempt may be 0.
 	Attempt, Holder uint64
 
-	// What follows comes from the leases.
+	// Derived from the leases.
 	leases chain    // in order of offsets
-	due    []uint32 // their places in the table, a heap by Until
+	due    []uint32 // row IDs of the leases, a heap by Until
 }
 
-// Lease is a record that a group has not settled: a member has it, or it waits to be lent again, or it waits for its message group.
+// Lease is an unacknowledged record of a group. It is held by a member, awaits redelivery, or waits for its message
+// group.
 type Lease struct {
-	Until    int64  // log time from which it may be lent again, ms
-	Since    int64  // log time at which it was lent last
-	Holder   uint64 // who has it, or had it last; 0: who has given it back
-	Attempt  uint64 // the name of the acquisition that lent it last, or 0
-	Count    uint32 // how often it was lent
+	Until    int64  // log time from which it can be acquired again, ms
+	Since    int64  // log time of the last acquisition
+	Holder   uint64 // current or last holder; 0 if released
+	Attempt  uint64 // Attempt of the last acquisition, or 0
+	Count    uint32 // delivery count
 	Key      OrderKey
-	Rejected bool   // it is not lent again
-	rank     uint32 // in the heap
+	Rejected bool   // never redelivered
+	rank     uint32 // index in the heap
 }
 
-// Free says that the record may be lent at a log time, or is to become a dead letter.
+// Free reports whether the record is available at a log time, for acquisition or for dead-lettering.
 func (l *Lease) Free(now int64) bool { return l.Until <= now }
 
-// LentBy says that a member has the record by the acquisition of that name. That one is made again if its answer was lost.
+// HeldBy reports whether a member holds the record through the given attempt, which is retried if its response was
+// lost.
 func (l *Lease) LentBy(attempt uint64, now int64) bool {
 	return attempt != 0 && l.Attempt == attempt && l.Holder != 0 && !l.Free(now)
 }
 
-// LeaseKey has the number of a LeasedQueue, and the offset of the record.
+// LeaseKey is the ID of a LeasedQueue and the offset of a record.
 type LeaseKey struct {
 	Queue  uint64
 	Offset message.Offset
 }
 
-// LeasedQueues are those of all groups.
+// LeasedQueues is the table of leased queues of all groups.
 type LeasedQueues struct{ table[OffsetKey, LeasedQueue] }
 
-// Leases are those of all groups and queues.
+// Leases is the table of leases of all groups and queues.
 type Leases struct {
 	table[LeaseKey, Lease]
 	queues *LeasedQueues
@@ -122,7 +124,7 @@ func newLeases() Leases {
 	})}
 }
 
-// restored finds out which leases a queue has.
+// restored links the leases to their queues.
 func (t *Leases) restored() {
 	queues := make(map[uint64]*LeasedQueue, t.queues.Len())
 	for _, q := range t.queues.all() {
@@ -137,13 +139,13 @@ func (t *Leases) restored() {
 	}
 }
 
-// enter adds a lease to those of its queue. Its offset is the highest of them.
+// enter links a lease to its queue. Its offset must be the highest in the queue.
 func (t *Leases) enter(q *LeasedQueue, r *leaseRow) {
 	t.link(&q.leases, r)
 	heap.Push(dueHeap{t, q}, r.place)
 }
 
-// set gives a record a lease, or changes the one that it has.
+// set creates or updates the lease of a record.
 func (t *Leases) set(q *LeasedQueue, at message.Offset, l Lease) {
 	r := t.row(LeaseKey{q.ID, at})
 	if r == nil {
@@ -156,14 +158,14 @@ func (t *Leases) set(q *LeasedQueue, at message.Offset, l Lease) {
 	heap.Fix(dueHeap{t, q}, int(l.rank))
 }
 
-// settle ends a lease for good.
+// acknowledge removes a lease permanently.
 func (t *Leases) settle(q *LeasedQueue, r *leaseRow) {
 	heap.Remove(dueHeap{t, q}, int(r.value.rank))
 	t.unlink(&q.leases, r)
 	t.remove(r.key)
 }
 
-// settleBelow ends the leases of all records below an offset, and says how many there were.
+// acknowledgeBelow removes the leases of all records below an offset and returns their number.
 func (t *Leases) settleBelow(q *LeasedQueue, offset message.Offset) (n int) {
 	all := offset >= q.Next
 	if all {
@@ -180,13 +182,13 @@ func (t *Leases) settleBelow(q *LeasedQueue, offset message.Offset) (n int) {
 	return n
 }
 
-// Get returns a queue, to look at; nil if the group was lent nothing of it.
+// Get returns a leased queue for reading, or nil if the group has never acquired records there.
 func (t *LeasedQueues) Get(k OffsetKey) *LeasedQueue { return t.get(k) }
 
-// Get returns the lease of a record, to look at; nil if it has none.
+// Get returns the lease of a record for reading, or nil if it has none.
 func (t *Leases) Get(q *LeasedQueue, at message.Offset) *Lease { return t.get(LeaseKey{q.ID, at}) }
 
-// All yields them in no order.
+// All yields the leased queues in no particular order.
 func (t *LeasedQueues) All() iter.Seq2[OffsetKey, *LeasedQueue] { return t.all() }
 
 // Of yields the leases in a queue, in order of offsets.
@@ -197,7 +199,7 @@ func (t *Leases) Of(q *LeasedQueue) iter.Seq2[message.Offset, *Lease] {
 	}
 }
 
-// Settled is the offset up to which a group has settled all of a queue: what its committed offset is.
+// Acknowledged returns the offset below which the group has acknowledged all records of a queue: its committed offset.
 func (t *Leases) Settled(q *LeasedQueue) message.Offset {
 	if r := t.first(&q.leases); r != nil {
 		return r.key.Offset
@@ -208,7 +210,7 @@ func (t *Leases) Settled(q *LeasedQueue) message.Offset {
 // Count is the number of leases in a queue.
 func (t *Leases) Count(q *LeasedQueue) int { return len(q.due) }
 
-// Earliest is when the next record of a queue may be lent again; false if none has a lease.
+// Earliest returns the earliest lease expiry in a queue, or false if it has no leases.
 func (t *Leases) Earliest(q *LeasedQueue) (int64, bool) {
 	if len(q.due) == 0 {
 		return 0, false
@@ -216,8 +218,8 @@ func (t *Leases) Earliest(q *LeasedQueue) (int64, bool) {
 	return dueHeap{t, q}.lease(0).Until, true
 }
 
-// FreeAgain lists up to so many records of a queue that may be lent again at a time, in order of offsets. That which has waited longest is
-// always among them.
+// FreeAgain lists up to limit records of a queue that are available again at a given time, in offset order. The record
+// that has waited longest is always included.
 func (t *Leases) FreeAgain(q *LeasedQueue, now int64, limit int) []message.Offset {
 	var free []message.Offset
 	h := dueHeap{t, q}
@@ -232,7 +234,7 @@ func (t *Leases) FreeAgain(q *LeasedQueue, now int64, limit int) []message.Offse
 	return free
 }
 
-// dueHeap has the leases of a queue by when they end.
+// dueHeap orders the leases of a queue by expiry.
 type dueHeap struct {
 	leases *Leases
 	queue  *LeasedQueue
@@ -240,26 +242,26 @@ type dueHeap struct {
 
 func (h dueHeap) lease(i int) *Lease { return &h.leases.at(h.queue.due[i]).value }
 
-// Len is that of heap.Interface, as are the others.
+// Len implements heap.Interface.
 func (h dueHeap) Len() int { return len(h.queue.due) }
 
-// Less compares when two end.
+// Less compares two leases by expiry.
 func (h dueHeap) Less(i, j int) bool { return h.lease(i).Until < h.lease(j).Until }
 
-// Swap exchanges two.
+// Swap exchanges two leases and updates their ranks.
 func (h dueHeap) Swap(i, j int) {
 	due := h.queue.due
 	due[i], due[j] = due[j], due[i]
 	h.lease(i).rank, h.lease(j).rank = uint32(i), uint32(j)
 }
 
-// Push adds one by its place.
+// Push adds a lease by its row ID.
 func (h dueHeap) Push(place any) {
 	h.queue.due = append(h.queue.due, place.(uint32))
 	h.lease(len(h.queue.due) - 1).rank = uint32(len(h.queue.due) - 1)
 }
 
-// Pop takes the last one.
+// Pop removes the last lease and returns its row ID.
 func (h dueHeap) Pop() any {
 	last := len(h.queue.due) - 1
 	place := h.queue.due[last]
@@ -267,7 +269,7 @@ func (h dueHeap) Pop() any {
 	return place
 }
 
-// deleteLeases forgets the leases in queues that are deleted.
+// deleteLeases removes the leases in deleted queues.
 func (s *applying) deleteLeases(queues []message.Queue) {
 	if s.LeasedQueues.Len() == 0 {
 		return

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestMembership says which batches may be stored beside a transaction that is open or has ended by entry 10, with epoch 5 from then on.
+// TestMembership checks which batches are accepted from a producer with epoch 5 whose transaction is open or was ended
+// by entry 10.
 func TestMembership(t *testing.T) {
 	ended := &Producer{Epoch: 5, transactions: transactions{Begun: -1, ended: 10}}
 	open := &Producer{Epoch: 5, transactions: transactions{Begun: 7, ended: 10}}

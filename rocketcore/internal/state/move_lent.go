@@ -5,8 +5,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// MoveLent stores a copy of a record in another queue and settles the group's lease of it, in one step: as a dead letter, or for consumers that
-// pull. It is void unless the record is free. Its answer is that of an Append.
+// MoveLeased atomically appends a copy of a record to another queue and acknowledges the group's lease, for dead
+// letters or for pull consumers. It is rejected unless the record is free. Its result is that of an Append.
 type MoveLent struct {
 	Group  string
 	Queue  message.Queue
@@ -14,12 +14,12 @@ type MoveLent struct {
 	Append Append
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*MoveLent) Kind() uint8 { return KindMoveLent }
 
 func (c *MoveLent) records() int { return c.Append.Batch.Count() }
 
-// Bytes is what a MoveLent has beside the append.
+// Bytes returns the command's size without the append.
 func (c *MoveLent) Bytes() int { return 2 + len(c.Group) + queueBytes + 8 }
 
 // encode writes the length of the group's name (2), the name, queue (20), offset (8), and the append.
@@ -39,7 +39,7 @@ func (c *MoveLent) decode(head, body []byte) error {
 	return c.Append.decode(r.Rest, nil)
 }
 
-// enter goes on where the append lies.
+// enter advances the location past the header to the append.
 func (c *MoveLent) enter(r *reading) {
 	skip := uint32(c.Bytes())
 	r.place.Offset, r.place.Length = r.place.Offset+skip, r.place.Length-skip

@@ -19,34 +19,36 @@ type OffsetKey struct {
 // Offset is a group's committed offset in a queue, of either protocol.
 type Offset struct {
 	Offset      message.Offset // next to be consumed
-	LeaderEpoch int32          // as the client gave it, -1 = unknown
+	LeaderEpoch int32          // as sent by the client; -1 if unknown
 	order       uint16         // among the changes of its millisecond; see Number
 	Time        int64          // of the commit, ms
-	Expires     int64          // the committer's word on how long it is kept; opaque
+	Expires     int64          // opaque expiry, defined by the coordinator
 	Metadata    string
 }
 
-// Offsets are the committed offsets of all groups. The queues need not be this shard's.
+// Offsets is the table of committed offsets of all groups. The queues may belong to other shards.
 type Offsets struct {
 	table[OffsetKey, Offset]
 	groups  map[string]*groupOffsets
 	numbers *Numbers
 }
 
-// groupOffsets are those of one group, in no order.
+// groupOffsets links the offsets of one group, in no particular order.
 type groupOffsets struct {
 	name string
 	chain
 }
 
-// Number is that of the change that stored the offset. Where an earlier release has written the checkpoint, it is the first of its time.
+// Number returns the number of the change that stored the offset. If an older node wrote the checkpoint, it is the
+// first number of the commit time.
 func (o *Offset) Number() int64 { return FirstNumber(o.Time) + int64(o.order) }
 
-// timeBits of a checkpoint's time are the time; above them is the offset's order.
+// timeBits is the number of low bits of a checkpoint's time field that hold the time. The bits above hold the offset's
+// order.
 const timeBits = 48
 
-// maxOrder is what a checkpoint has room for. If more changes come within a millisecond, those beyond share a number, and whoever shows them
-// gives them others.
+// maxOrder is the highest order that a checkpoint can store. Further changes in the same millisecond share a number,
+// and the code that exposes them renumbers them.
 const maxOrder = 1<<(63-timeBits) - 1
 
 const offsetForm = 8 + 4 + 8 + 8 // and metadata
@@ -76,7 +78,7 @@ func newOffsets() Offsets {
 	})}
 }
 
-// appendOffsetKey writes the key of what is kept of a group and a queue.
+// appendOffsetKey appends the checkpoint key of a group and a queue.
 func appendOffsetKey(b []byte, k OffsetKey) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(len(k.Group)))
 	return queueKey(append(b, k.Group...), k.Queue)
@@ -110,7 +112,7 @@ func decodeOffset(key, value []byte) (k OffsetKey, o Offset, err error) {
 	return k, o, err
 }
 
-// write leaves the order out while some nodes don't know it.
+// write omits the order while some nodes do not support it.
 func (t *Offsets) write(lock sync.Locker, emit func(key, value []byte) error) error {
 	if t.numbers.Known() {
 		return t.table.write(lock, emit)
@@ -135,13 +137,14 @@ func (t *Offsets) restore(key, value []byte) error {
 func (t *Offsets) group(name string) *groupOffsets {
 	g := t.groups[name]
 	if g == nil {
-		g = &groupOffsets{name: strings.Clone(name)} // not the memory of a command
+		g = &groupOffsets{name: strings.Clone(name)} // do not retain the command's memory
 		t.groups[g.name] = g
 	}
 	return g
 }
 
-// commit stores an offset unless it would lower the one before and rewind is false. It says whether it was stored.
+// commit stores an offset, unless it is lower than the current one and rewind is false. It reports whether the offset
+// was stored.
 func (t *Offsets) commit(k OffsetKey, o Offset, rewind bool) bool {
 	r := t.row(k)
 	if r == nil {
@@ -157,7 +160,7 @@ func (t *Offsets) commit(k OffsetKey, o Offset, rewind bool) bool {
 	return true
 }
 
-// delete forgets a group's offset in a queue and says whether there was any.
+// delete removes a group's offset in a queue and reports whether it existed.
 func (t *Offsets) delete(k OffsetKey) bool {
 	r := t.row(k)
 	if r == nil {
@@ -192,7 +195,7 @@ func (t *Offsets) Queues(group string) []message.Queue {
 	return queues
 }
 
-// Has says whether a group has offsets.
+// Has reports whether a group has offsets.
 func (t *Offsets) Has(group string) bool { return t.groups[group] != nil }
 
 // Groups lists the groups that have offsets, in order.

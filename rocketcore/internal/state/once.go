@@ -8,26 +8,26 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Once makes another command idempotent: an Append or a Schedule that is void, and answered as a duplicate, if a record of the key exists.
-// What is stored makes the record, in the same step.
+// Once makes an Append or a Schedule idempotent. If a record with the key exists, the inner command stores nothing and
+// is reported as a duplicate. Otherwise storing the batches creates the record atomically.
 type Once struct {
 	Key   string
-	Note  []byte // goes into the record
+	Note  []byte // stored in the record
 	Inner Command
 }
 
-// MaxOnceKey and MaxOnceNote bound the two parts of a record that the proposer gives.
+// MaxOnceKey and MaxOnceNote limit the sizes of the key and the note.
 const (
 	MaxOnceKey  = 1 << 10
 	MaxOnceNote = 1 << 10
 )
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Once) Kind() uint8 { return KindOnce }
 
 func (c *Once) records() int { return c.Inner.records() }
 
-// Bytes is what a Once has beside the inner command.
+// Bytes returns the command's size without the inner command.
 func (c *Once) Bytes() int { return 1 + 2 + len(c.Key) + 2 + len(c.Note) }
 
 // encode writes the kind of the inner command (1), length of the key (2), key, length of the note (2), note, and the inner command.
@@ -51,7 +51,7 @@ func (c *Once) decode(head, body []byte) (err error) {
 	return err
 }
 
-// enter goes on where the inner command lies.
+// enter advances the location past the header to the inner command.
 func (c *Once) enter(r *reading) {
 	skip := uint32(c.Bytes())
 	r.place.Offset, r.place.Length = r.place.Offset+skip, r.place.Length-skip
@@ -76,7 +76,7 @@ func (c *Once) apply(s *applying) any {
 	return result
 }
 
-// done answers what was stored under the key of the Once that is being applied.
+// done returns the earlier result stored under the key of the current Once, if any.
 func (s *applying) done() (*Appended, bool) {
 	if s.onceKey == "" || s.faults.RepeatOnce {
 		return nil, false
@@ -85,7 +85,7 @@ func (s *applying) done() (*Appended, bool) {
 	if !ok {
 		return nil, false
 	}
-	before, _, _ := ReadOnce(record) // a record that somebody else put there still says that it was done
+	before, _, _ := ReadOnce(record) // a record in another format still marks the key as used
 	before.Duplicate = true
 	return &before, true
 }
@@ -105,10 +105,10 @@ func encodeOnce(at *Appended, note []byte) []byte {
 	return append(b, note...)
 }
 
-// ReadOnce reads the record of an append that happened once: where it was stored, and the note.
+// ReadOnce decodes the record of an idempotency key: the location of the append, and the note.
 func ReadOnce(record []byte) (Appended, []byte, error) {
 	if len(record) < onceBytes || record[0] != onceVersion {
-		return Appended{}, nil, fmt.Errorf("a record of %d bytes is not one of an append: %w", len(record), ErrUndecodable)
+		return Appended{}, nil, fmt.Errorf("invalid idempotency record of %d bytes: %w", len(record), ErrUndecodable)
 	}
 	le := binary.LittleEndian
 	at := Appended{

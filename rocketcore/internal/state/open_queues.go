@@ -6,13 +6,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// OpenQueues makes the queues that do not exist yet.
+// OpenQueues creates the queues that do not exist yet.
 type OpenQueues struct {
 	storesNothing
 	Queues []message.Queue
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*OpenQueues) Kind() uint8 { return KindOpenQueues }
 
 func (c *OpenQueues) encode() (head, body []byte) { return nil, encodeQueues(nil, c.Queues) }

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// PlaceLeases has a group whose members are lent a queue's records go on elsewhere.
+// SeekLeases moves a group's position in a queue that it consumes through leases.
 type PlaceLeases struct {
 	storesNothing
 	Group string
@@ -16,23 +16,23 @@ type PlaceLeases struct {
 	To    message.Offset
 }
 
-// Placing is how a group goes on.
+// SeekMode selects how SeekLeases moves a group.
 type Placing uint8
 
-// How it may go on.
+// Values of SeekMode.
 const (
-	// Advance settles what lies below the offset: others have consumed that.
+	// Advance acknowledges all records below the offset, which other consumers have processed.
 	Advance Placing = 1
-	// Restart forgets what was lent, and lends from the offset on, whatever was settled.
+	// Restart drops all leases and delivers from the offset on, even acknowledged records.
 	Restart Placing = 2
-	// Forget forgets that the group was ever lent anything of the queue.
+	// Forget deletes the group's lease state in the queue.
 	Forget Placing = 3
 )
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*PlaceLeases) Kind() uint8 { return KindPlaceLeases }
 
-// encode writes the length of the group's name (2), the name, queue (20), how (1) and the offset (8).
+// encode writes the length of the group name (2), the name, queue (20), mode (1) and the offset (8).
 func (c *PlaceLeases) encode() (head, body []byte) {
 	b := appendQueue(fields.AppendText(nil, c.Group), c.Queue)
 	return nil, appendOffset(append(b, uint8(c.How)), c.To)

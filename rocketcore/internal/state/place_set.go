@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// placeSet has a bit for each place of a table. The zero value is empty.
+// rowSet is a bitmap of a table's row IDs. The zero value is empty.
 type placeSet []uint64
 
 func (s placeSet) has(place uint32) bool {
@@ -36,7 +36,7 @@ func (s *placeSet) grow(words int) {
 	}
 }
 
-// all yields the places in order. The one that was yielded may be removed.
+// all yields the row IDs in order. The current one may be removed during the iteration.
 func (s placeSet) all() iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		for i, word := range s {

@@ -2,26 +2,28 @@ package state
 
 import "iter"
 
-// pageKeys is how many keys share a page, which is a line of the processor's caches.
+// pageKeys is the number of keys per page. A page is one CPU cache line.
 const pageKeys = 16
 
-// places has the place of each key of a table.
+// rowIndex maps the keys of a table to row IDs.
 //
-// A map of a million keys misses the processor's caches twice for each. So keys that are used together may share a page: a request has batches for
-// one partition after another, and those have numbers in a row. A page is made for its second key, because many topics have one queue.
+// A lookup in a map of a million keys costs two cache misses. Keys that are used together can therefore share a page: a
+// request usually has batches for consecutive partitions. A page is allocated only for its second key, because many
+// topics have a single queue.
 type places[K comparable] struct {
-	// split returns the key of a page, and a number below pageKeys. If it is nil, every key is alone.
+	// split returns a key's page key and its slot, below pageKeys. If split is nil, keys do not share pages.
 	split func(K) (page K, slot int)
-	of    map[K]placeOrPage  // by the page's key
-	pages [][pageKeys]uint32 // places plus one, 0 = none
-	free  []uint32           // numbers of pages
+	of    map[K]placeOrPage  // by page key
+	pages [][pageKeys]uint32 // row ID plus one; 0 if the slot is empty
+	free  []uint32           // unused page numbers
 	count int
 }
 
-// placeOrPage is the place and slot of a key that is alone in its page, or the complement of a page's number. It has four bytes, as a place has.
+// rowOrPage is either the row ID and slot of the only key of a page, or the complement of a page number. Like a row ID,
+// it has four bytes.
 type placeOrPage int32
 
-// alonePlaces is how many places fit into a placeOrPage. A key with a later one gets a page at once.
+// inlineRows is the number of row IDs that fit into a rowOrPage. A key with a higher row ID always gets a page.
 const alonePlaces = 1 << 31 / pageKeys
 
 func (e placeOrPage) paged() bool   { return e < 0 }
@@ -49,7 +51,7 @@ func (p *places[K]) get(k K) (place uint32, ok bool) {
 	return e.place(), true
 }
 
-// add takes a key that is not there.
+// add adds a key, which must not exist.
 func (p *places[K]) add(k K, place uint32) {
 	p.count++
 	k, slot := p.slot(k)
@@ -78,7 +80,7 @@ func (p *places[K]) emptyPage() (number uint32) {
 	return uint32(len(p.pages) - 1)
 }
 
-// remove takes a key that is there.
+// remove removes a key, which must exist.
 func (p *places[K]) remove(k K) {
 	p.count--
 	k, slot := p.slot(k)
@@ -91,7 +93,7 @@ func (p *places[K]) remove(k K) {
 	delete(p.of, k)
 }
 
-// all yields the places in no order. Keys may be removed meanwhile.
+// all yields the row IDs in no particular order. Keys may be removed during the iteration.
 func (p *places[K]) all() iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		for _, e := range p.of {

@@ -7,14 +7,14 @@ import (
 	"testing"
 )
 
-// Keys come in one half of the turns and go in the other, so that pages fill, empty and are used again.
+// Keys are added in half of the rounds and removed in the other half, so that pages fill, empty and are reused.
 func TestPlacesAreAMap(t *testing.T) {
 	const keys = 5 * pageKeys
-	const late = alonePlaces - 5000 // half of the places from here on are too large to be alone
+	const late = alonePlaces - 5000 // half of the row IDs from here on are too large to inline
 	inRow := func(k int) (int, int) { return k / pageKeys, k % pageKeys }
 	for name, c := range map[string]struct {
 		split     func(int) (int, int)
-		first     uint32 // place
+		first     uint32 // row ID
 		mostPages int
 	}{
 		"without pages":              {nil, 0, 0},

@@ -6,29 +6,31 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 )
 
-// Prepare stores a transactional message: an append that nobody sees until its producer decides. Its answer is an *Appended.
+// Prepare stores a transactional message: an append that stays invisible until its producer decides. Its result is an
+// *Appended.
 type Prepare struct {
-	Group string // of the producers that may decide, at most MaxGroup bytes
-	// Immunity is how long nobody is asked, in ms after the entry's time.
+	Group string // producer group, at most MaxGroup bytes
+	// Immunity is the delay before the first status check, in ms after the entry's time.
 	Immunity int64
-	// Limit is how many transactional messages may wait in the shard, this one included.
+	// Limit is the maximum number of undecided transactional messages in the shard, including this one.
 	Limit  uint32
 	Append Append
 
-	// Offset says where the append stands in the command; decode sets it.
+	// Offset is the byte offset of the append in the command. decode sets it.
 	Offset uint32
 }
 
-// prepareHead is the size of what stands before the group: 0 immunity (8), 8 limit (4), 12 length of the group (2), 14 zero (2).
+// prepareHead is the size of the header before the group: 0 immunity (8), 8 limit (4), 12 length of the group (2), 14
+// zero (2).
 const prepareHead = 16
 
-// MaxGroup bounds the name of a group in a Prepare, bytes.
+// MaxGroup is the maximum length of a group name in a Prepare, in bytes.
 const MaxGroup = 1<<15 - 1
 
-// PrepareBytes is what a Prepare has beside the append.
+// PrepareBytes returns the size of a Prepare without the append.
 func PrepareBytes(group string) int { return prepareHead + len(group) + 4 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Prepare) Kind() uint8 { return KindPrepare }
 
 func (c *Prepare) records() int { return c.Append.Batch.Count() }

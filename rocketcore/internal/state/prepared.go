@@ -12,21 +12,21 @@ import (
 
 // PreparedMessage is a transactional message that waits for its producer's decision.
 type PreparedMessage struct {
-	Key        message.Queue // in which it is to appear
-	Queue      uint64        // the queue's number
-	Group      string        // of the producers that may decide
-	Number     int64         // among the transactional messages that the shard ever stored, from 0
+	Key        message.Queue // target queue
+	Queue      uint64        // the queue's ID
+	Group      string        // producer group
+	Number     int64         // sequence number in the shard, from 0
 	Prepared   int64         // log time at which it was stored, ms
-	FirstCheck int64         // log time before which nobody is asked, ms
-	Checks     int           // how often somebody was asked
-	Checked    int64         // log time of the last time, ms; 0: never
+	FirstCheck int64         // log time of the earliest status check, ms
+	Checks     int           // number of status checks so far
+	Checked    int64         // log time of the last check, ms; 0 if there was none
 	Count      uint32        // records
-	Size       uint32        // of what a reader of the batch reads, bytes
+	Size       uint32        // of the append command, bytes
 	Tag        int32
 	HasTag     bool
 }
 
-// Due is the log time from which the next check is due; interval is the time between two, ms.
+// Due returns the log time of the next status check. interval is the time between checks, in ms.
 func (p *PreparedMessage) Due(interval int64) int64 {
 	if p.Checks == 0 {
 		return p.FirstCheck
@@ -34,33 +34,33 @@ func (p *PreparedMessage) Due(interval int64) int64 {
 	return p.Checked + interval
 }
 
-// PreparedMessages are the transactional messages that wait, and the latest decisions.
+// PreparedMessages is the table of undecided transactional messages and the latest decisions.
 type PreparedMessages struct {
 	table[message.Position, preparedRow]
-	stored, decided uint64 // ever
+	stored, decided uint64 // totals
 	groups          map[string]*preparedGroup
 	decisions       chain // oldest first
-	remembered      int   // of them
+	remembered      int   // length of decisions
 }
 
-// preparedRow waits, or was decided.
+// preparedRow is an undecided message or a decision.
 type preparedRow struct {
-	waits    *PreparedMessage // nil: it was decided
+	waits    *PreparedMessage // nil once decided
 	sequence uint64           // of the decision
 	outcome  Outcome          // of the decision
 }
 
-// preparedGroup holds the name of a producer group, once for all of its messages that wait.
+// preparedGroup interns the name of a producer group for all its undecided messages.
 type preparedGroup struct {
 	name     string
 	messages int
 }
 
-// rememberedDecisions is how many decisions are remembered, so that one that comes again gets the answer of the first time. It is part of
-// the state's meaning: all replicas forget at the same moment.
+// rememberedDecisions is the number of decisions retained, so that a repeated decision gets the original result. It is
+// part of the replicated semantics: all replicas must evict at the same point.
 const rememberedDecisions = 4096
 
-// Forms of a message's record.
+// Checkpoint encodings of a message's record.
 const (
 	formWaits   = 1
 	formDecided = 2
@@ -157,7 +157,7 @@ func (t *PreparedMessages) describeMeta() Description {
 	return Description{Name: "halves", Fields: []Field{{"prepared", t.stored}, {"decided", t.decided}}}
 }
 
-// restored counts groups and puts the decisions into their order.
+// restored counts the messages of each group and orders the decisions.
 func (t *PreparedMessages) restored() {
 	var decisions []*row[message.Position, preparedRow]
 	for place := range t.places.all() {
@@ -176,13 +176,14 @@ func (t *PreparedMessages) restored() {
 	t.remembered = len(decisions)
 }
 
-// Len is the number of transactional messages that wait.
+// Len returns the number of undecided transactional messages.
 func (t *PreparedMessages) Len() int { return t.table.Len() - t.remembered }
 
-// Counts are how many transactional messages were ever stored and decided.
+// Counts returns the total numbers of transactional messages stored and decided.
 func (t *PreparedMessages) Counts() (stored, decided uint64) { return t.stored, t.decided }
 
-// prepare adds a message that was stored at a position, unless limit of them wait. It sets and returns its number.
+// prepare adds a message stored at a position, unless limit messages are undecided. It assigns and returns the
+// message's number.
 func (t *PreparedMessages) prepare(at message.Position, p PreparedMessage, limit int) (int64, bool) {
 	if t.Len() >= limit {
 		return 0, false
@@ -194,11 +195,11 @@ func (t *PreparedMessages) prepare(at message.Position, p PreparedMessage, limit
 	return p.Number, true
 }
 
-// hold counts one more message of a group and returns the group's name as the others have it.
+// hold counts another message of a group and returns the interned group name.
 func (t *PreparedMessages) hold(name string) string {
 	g := t.groups[name]
 	if g == nil {
-		g = &preparedGroup{name: strings.Clone(name)} // not the memory of the command
+		g = &preparedGroup{name: strings.Clone(name)} // do not retain the command's memory
 		t.groups[g.name] = g
 	}
 	g.messages++
@@ -213,7 +214,7 @@ func (t *PreparedMessages) letGo(name string) {
 	}
 }
 
-// Get returns a message that waits.
+// Get returns an undecided message.
 func (t *PreparedMessages) Get(at message.Position) (PreparedMessage, bool) {
 	if m := t.get(at); m != nil && m.waits != nil {
 		return *m.waits, true
@@ -221,7 +222,7 @@ func (t *PreparedMessages) Get(at message.Position) (PreparedMessage, bool) {
 	return PreparedMessage{}, false
 }
 
-// Outcome is what was decided about a message, as far as it is remembered.
+// Outcome returns the recorded decision about a message, or Undecided.
 func (t *PreparedMessages) Outcome(at message.Position) Outcome {
 	if m := t.get(at); m != nil {
 		return m.outcome
@@ -229,7 +230,7 @@ func (t *PreparedMessages) Outcome(at message.Position) Outcome {
 	return Undecided
 }
 
-// verdict is the answer to a decision that does not count.
+// verdict returns the error for a decision about a message that is not undecided.
 func (t *PreparedMessages) verdict(at message.Position) error {
 	if before := t.Outcome(at); before != Undecided {
 		return &DecidedError{at, before}
@@ -237,8 +238,8 @@ func (t *PreparedMessages) verdict(at message.Position) error {
 	return ErrNotPrepared
 }
 
-// decide decides about a message, once: it returns false if none waits. The decision takes the message's place in the table, and the
-// oldest one is forgotten if there are too many.
+// decide records the decision about a message, or returns false if the message is not undecided. The decision replaces
+// the message in the table, and the oldest decision is evicted if there are too many.
 func (t *PreparedMessages) decide(at message.Position, o Outcome) bool {
 	r := t.row(at)
 	if r == nil || r.value.waits == nil {
@@ -259,7 +260,7 @@ func (t *PreparedMessages) decide(at message.Position, o Outcome) bool {
 	return true
 }
 
-// check counts a check at log time now and returns how many there were; 0: the message does not wait any more.
+// check counts a status check at log time now and returns the check count, or 0 if the message is not undecided.
 func (t *PreparedMessages) check(at message.Position, now int64) int {
 	r := t.row(at)
 	if r == nil || r.value.waits == nil {
@@ -271,7 +272,7 @@ func (t *PreparedMessages) check(at message.Position, now int64) int {
 	return r.value.waits.Checks
 }
 
-// deleteQueues forgets the messages of queues that are gone.
+// deleteQueues removes the messages of deleted queues.
 func (t *PreparedMessages) deleteQueues(gone map[uint64]bool) {
 	for at, m := range t.all() {
 		if m.waits != nil && gone[m.waits.Queue] {
@@ -281,8 +282,8 @@ func (t *PreparedMessages) deleteQueues(gone map[uint64]bool) {
 	}
 }
 
-// Due lists up to limit messages whose next check is due at log time now, the earliest stored first. Interval is the time between two
-// checks, ms. Oldest is the log time at which the first of all that wait was stored; 0: none waits. It looks at all of them.
+// Due lists up to limit messages whose next check is due at log time now, oldest first. interval is the time between
+// checks, in ms. oldest is the log time of the oldest undecided message, or 0 if there is none. It scans all messages.
 func (t *PreparedMessages) Due(now, interval int64, limit int) (due []message.Position, oldest int64) {
 	for at, m := range t.all() {
 		if m.waits == nil {
@@ -299,7 +300,7 @@ func (t *PreparedMessages) Due(now, interval int64, limit int) (due []message.Po
 	return due[:min(len(due), limit)], oldest
 }
 
-// All yields the messages that wait, in the order in which they were stored.
+// All yields the undecided messages in the order in which they were stored.
 func (t *PreparedMessages) All() iter.Seq2[message.Position, PreparedMessage] {
 	return func(yield func(message.Position, PreparedMessage) bool) {
 		var order []message.Position
@@ -317,7 +318,7 @@ func (t *PreparedMessages) All() iter.Seq2[message.Position, PreparedMessage] {
 	}
 }
 
-// WaitsWithin says whether a message waits that was stored in the log's entries first to last.
+// WaitsWithin returns an undecided message stored in the log entries first to last, if there is one.
 func (t *PreparedMessages) WaitsWithin(first, last uint64) (message.Position, bool) {
 	for at, m := range t.all() {
 		if i := at.Index(); m.waits != nil && i >= first && i <= last {

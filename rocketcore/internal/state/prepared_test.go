@@ -71,8 +71,8 @@ func TestChecksFallDue(t *testing.T) {
 	}
 }
 
-// TestDecisionsAreRememberedForAWhile decides about more half messages than are remembered, restoring now and then: all tables
-// forget the same ones.
+// TestOldDecisionsAreEvicted decides more half messages than the table retains, with occasional restores. All tables
+// must evict the same decisions.
 func TestDecisionsAreRememberedForAWhile(t *testing.T) {
 	s := New(Faults{})
 	table := &s.Prepared

@@ -15,25 +15,27 @@ type ProducerKey struct {
 	ID    int64
 }
 
-// Producer is what a queue knows of an idempotent producer.
+// Producer is the state of an idempotent producer in a queue.
 type Producer struct {
 	Last  int64  // log time of its last batch, ms
-	at    uint64 // position of its last batch: a unique order
+	at    uint64 // position of its last batch; gives a total order
 	Epoch int16
 	count uint8
 	known [knownBatches]knownBatch // oldest first
 	transactions
 }
 
-// knownBatches is how many batches of a producer are known again: the most that Kafka's producers send ahead of an answer.
+// knownBatches is the number of batches per producer kept for duplicate detection: the maximum that Kafka producers
+// have in flight.
 const knownBatches = 5
 
 type knownBatch struct {
 	first, last int32 // sequences
-	base, time  int64 // where and when it was stored
+	base, time  int64 // base offset and log time
 }
 
-// LastSequence is that of the last record of the producer's last batch; -1: its epoch has none here yet.
+// LastSequence returns the sequence number of the producer's last record, or -1 if it has written none in its current
+// epoch.
 func (p *Producer) LastSequence() int32 {
 	if p.count == 0 {
 		return -1
@@ -41,17 +43,17 @@ func (p *Producer) LastSequence() int32 {
 	return p.known[p.count-1].last
 }
 
-// DefaultProducers is how many producers a shard knows before it forgets the one that has been silent longest, as if it had expired. It is
-// part of what an append means: all replicas must have the same.
+// DefaultProducers is the number of producers above which a shard evicts the longest-idle one, as if it had expired. It
+// affects the result of appends, so all replicas must use the same value.
 const DefaultProducers = 1 << 20
 
-// Producers are the idempotent producers of all queues.
+// Producers is the table of idempotent producers of all queues.
 type Producers struct {
 	table[ProducerKey, Producer]
 	limit  int
-	silent chain            // those without an open transaction, by their last batch, oldest first
-	open   map[uint64]chain // the others, by the number of their queue, in the order in which their transactions began
-	opened int              // how many they are
+	silent chain            // producers without an open transaction, longest idle first
+	open   map[uint64]chain // producers with one, by queue ID, oldest transaction first
+	opened int              // total number in open
 }
 
 type producerRow = row[ProducerKey, Producer]
@@ -121,7 +123,7 @@ func describeProducer(k ProducerKey, p *Producer) Description {
 	return d
 }
 
-// restored puts the producers into their orders.
+// restored rebuilds the producers' lists.
 func (t *Producers) restored() {
 	var silent, open []*producerRow
 	for place := range t.places.all() {
@@ -141,7 +143,7 @@ func (t *Producers) restored() {
 	}
 }
 
-// checkProducer decides about a batch of an idempotent producer: new (nil, nil), a duplicate, or an error.
+// checkProducer classifies a batch of an idempotent producer as new (nil, nil), a duplicate, or an error.
 func (s *applying) checkProducer(q *queueRow, b *Batch, count int, base message.Offset) (*Appended, error) {
 	header := b.Append.Batch
 	id := header.ProducerID()
@@ -169,7 +171,7 @@ func (s *applying) checkProducer(q *queueRow, b *Batch, count int, base message.
 	return nil, nil
 }
 
-// sentBatch is what a batch says of its producer.
+// sentBatch holds the producer fields of a batch.
 type sentBatch struct {
 	epoch int16
 	first int32 // sequence of the first record
@@ -177,11 +179,12 @@ type sentBatch struct {
 	in    membership
 }
 
-// last is the sequence of the batch's last record; after 2147483647 comes 0.
+// last returns the sequence number of the batch's last record. 2147483647 wraps to 0.
 func (b sentBatch) last() int32 { return int32((int64(b.first) + int64(b.count) - 1) & math.MaxInt32) }
 
-// offer decides about a batch that would be stored at offset base, at a log time and position. Positions rise from call to call. It
-// returns the batch's first place if it was stored before, or why it can't be. Only a batch that may be stored changes the table.
+// offer checks a batch that would be stored at offset base, at a log time and position. Positions must increase from
+// call to call. It returns the original append of a duplicate, or an error if the batch is rejected. Only an accepted
+// batch changes the table.
 func (t *Producers) offer(k ProducerKey, b sentBatch, base, time int64, at uint64) (*knownBatch, error) {
 	r := t.row(k)
 	if r == nil {
@@ -215,7 +218,7 @@ func (t *Producers) offer(k ProducerKey, b sentBatch, base, time int64, at uint6
 	p.add(knownBatch{b.first, b.last(), base, time})
 	p.Last, p.at = time, at
 	switch {
-	case p.Begun >= 0: // and stays where it is
+	case p.Begun >= 0: // keeps its position in the open list
 	case b.in.transactional:
 		t.unlink(&t.silent, r)
 		p.Begun = message.Offset(base)
@@ -227,8 +230,8 @@ func (t *Producers) offer(k ProducerKey, b sentBatch, base, time int64, at uint6
 	return nil, nil
 }
 
-// welcome takes the first batch of a producer that the queue does not know, whatever its sequence: state is lost by expiry and by deletion, and
-// clients can't tell.
+// addProducer accepts the first batch of an unknown producer with any sequence number, because expiry and deletion
+// remove producer state without the client's knowledge.
 func (t *Producers) welcome(k ProducerKey, b sentBatch, base, time int64, at uint64) error {
 	p := Producer{Last: time, at: at, Epoch: b.epoch, transactions: noTransactions}
 	if err := b.in.check(&p, b.epoch); err != nil {
@@ -250,7 +253,8 @@ func (t *Producers) welcome(k ProducerKey, b sentBatch, base, time int64, at uin
 	return nil
 }
 
-// makeRoom has a full table forget who has been silent longest. It fails if all have open transactions.
+// ensureCapacity evicts the longest-idle producer if the table is full. It fails if all producers have open
+// transactions.
 func (t *Producers) makeRoom() bool {
 	if t.Len() < t.limit {
 		return true
@@ -280,8 +284,8 @@ func (t *Producers) forget(r *producerRow) {
 	t.remove(r.key)
 }
 
-// expire forgets producers whose last batch is older than before, and returns how many. The cost is theirs alone. Who has an open
-// transaction stays.
+// expire removes the producers whose last batch is older than before, and returns their number. It visits only those.
+// Producers with an open transaction are kept.
 func (t *Producers) expire(before int64) (n int) {
 	for r := t.first(&t.silent); r != nil && r.value.Last < before; r = t.first(&t.silent) {
 		t.forget(r)
@@ -290,7 +294,7 @@ func (t *Producers) expire(before int64) (n int) {
 	return n
 }
 
-// deleteQueues forgets the producers of queues that are deleted. It looks at all producers.
+// deleteQueues removes the producers of deleted queues. It scans all producers.
 func (t *Producers) deleteQueues(gone map[uint64]bool) {
 	for r := t.first(&t.silent); r != nil; {
 		next := t.next(r)
@@ -306,7 +310,7 @@ func (t *Producers) deleteQueues(gone map[uint64]bool) {
 	}
 }
 
-// Oldest is the log time of the last batch of the producer that has been silent longest.
+// Oldest returns the log time of the last batch of the longest-idle producer.
 func (t *Producers) Oldest() (int64, bool) {
 	if r := t.first(&t.silent); r != nil {
 		return r.value.Last, true

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// outcome is what became of a batch.
+// outcome is the result of offering a batch.
 type outcome int
 
 const (
@@ -23,7 +23,7 @@ func sent(epoch int16, first int32, count int) sentBatch {
 	return sentBatch{epoch: epoch, first: first, count: count}
 }
 
-// offered offers a batch and tells what became of it, and where a duplicate was stored.
+// offered offers a batch and returns its outcome, and the original offset of a duplicate.
 func (t *Producers) offered(k ProducerKey, b sentBatch, base, time int64, at uint64) (outcome, int64) {
 	before, err := t.offer(k, b, base, time, at)
 	switch {
@@ -131,7 +131,7 @@ func TestLimitForgetsTheMostSilent(t *testing.T) {
 	}
 }
 
-// TestRestoredProducersAreTheSame runs a random history twice, once over restored states, and wants the same verdicts.
+// TestRestoredProducersAreTheSame runs a random history twice, once with restores, and expects the same outcomes.
 func TestRestoredProducersAreTheSame(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	one, two := New(Faults{}), New(Faults{})

@@ -7,39 +7,40 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Queue is what the shard knows of a queue. It has no pointers and stays small: there may be a hundred thousand.
+// Queue is the state of a queue. It is small and pointer-free, because a shard may have a hundred thousand.
 type Queue struct {
-	ID         uint64 // its number, which no other queue ever gets
+	ID         uint64 // never reused
 	Opened     uint64 // position of the command that opened it
 	Start, End message.Offset
-	Bytes      int64 // of all batches, ever
-	Trimmed    int64 // of those, below Start
-	MaxTime    int64 // greatest record time ever, -1 if there was none
-	Scheduled  int64 // batches that wait for their time
+	Bytes      int64 // total size of all batches ever appended
+	Trimmed    int64 // the part of Bytes below Start
+	MaxTime    int64 // highest record timestamp ever; -1 if there was none
+	Scheduled  int64 // batches that are not due yet
 
-	// What follows is no state.
+	// The fields below are local to the replica.
 
-	// Expiry is a hint for retention: nothing goes by its age until the cutoff has passed this time. 0: not known.
+	// Expiry is a hint for retention: no record expires until the cutoff passes this time. 0 means unknown.
 	Expiry int64
-	// Compacted is the part that this replica has in files of the queue's own.
+	// Compacted is the part that this replica stores in compacted files.
 	Compacted Compacted
-	// Watched asks for a word when the queue changes; see Effects.Watched.
+	// Watched requests a notification when the queue changes; see Effects.Watched.
 	Watched bool
-	hint    uint32 // of the index, for the next batch
+	hint    uint32 // index hint for the next batch
 }
 
-// Compacted says what a replica has of a queue in files of the queue's own. The log need not have it.
+// Compacted describes the part of a queue that a replica stores in compacted files, and no longer needs in the log.
 type Compacted struct {
-	Until message.Offset // the files have what is kept below it; 0: there are none
-	// Before is what all batches below Until took in the log, ever, in bytes, and Left what the files have. 0: not known yet.
+	Until message.Offset // the files hold the retained records below it; 0 if there are none
+	// Before is the original size of all batches below Until, and Left is the size of the files, in bytes. 0 means not
+	// known yet.
 	Before, Left int64
 }
 
-// Logged is the first offset that is read from the log. A replica that lost its newest checkpoint may have files of records that it has not
-// applied again yet.
+// Logged returns the first offset that is read from the log. A replica that lost its newest checkpoint may have files
+// with records that it has not replayed yet.
 func (q *Queue) Logged() message.Offset { return max(q.Start, min(q.Compacted.Until, q.End)) }
 
-// Kept is how many bytes the queue takes.
+// Kept returns the size of the queue's retained data, in bytes.
 func (q *Queue) Kept() int64 {
 	if q.Compacted.Before > q.Trimmed {
 		return q.Bytes - q.Compacted.Before + q.Compacted.Left
@@ -47,18 +48,19 @@ func (q *Queue) Kept() int64 {
 	return q.Bytes - q.Trimmed
 }
 
-// Queues are the queues that the shard holds.
+// Queues is the table of the shard's queues.
 type Queues struct{ table[message.Queue, Queue] }
 
 type queueRow = row[message.Queue, Queue]
 
-// Get returns a queue, nil if there is none. It is valid until the queue is removed, and its state must not be changed.
+// Get returns a queue, or nil. The result is valid until the queue is removed, and its replicated fields must not be
+// modified.
 func (t *Queues) Get(k message.Queue) *Queue { return t.get(k) }
 
 // All yields the queues in no order.
 func (t *Queues) All() iter.Seq2[message.Queue, *Queue] { return t.all() }
 
-// ByID returns the queues by their numbers.
+// ByID returns the queues by ID.
 func (t *Queues) ByID() map[uint64]message.Queue {
 	ids := make(map[uint64]message.Queue, t.Len())
 	for k, q := range t.all() {
@@ -115,7 +117,7 @@ func decodeQueue(key, value []byte) (k message.Queue, q Queue, err error) {
 	return k, q, nil
 }
 
-// ReadQueue reads a checkpoint's record if it is that of a queue.
+// ReadQueue decodes a checkpoint record if it is a queue's record.
 func ReadQueue(key, value []byte) (k message.Queue, q Queue, ok bool, err error) {
 	if len(key) == 0 || key[0] != queueRecord {
 		return k, q, false, nil

@@ -8,37 +8,39 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Batch is a batch of records that an entry of the log brings to a queue: one that it stores, or one that was stored before and that it
-// delivers.
+// Batch is a batch of records that a log entry adds to a queue: either one that the entry stores, or a hidden one that
+// it delivers.
 //
-// The log does not say whether the batch was taken: its queue may not exist, and apply may have refused it (State.Refused).
+// The log does not record whether the batch was accepted: its queue may not exist, or apply may have rejected it
+// (State.Rejected).
 type Batch struct {
-	Command int              // number of its command in the entry
+	Command int              // index of its command in the entry
 	At      message.Position // of its first record
-	// Group is the position of the first record of those that are stored together or not at all.
+	// Group is the position of the first record of the batches that are stored atomically with this one.
 	Group message.Position
 	Queue message.Queue
 	Count int // records
 
-	// Append is what the entry stores; nil if it was stored before. Place is where that lies.
+	// Append is the stored append, or nil for a delivery. Place is its location in the log.
 	Append *Append
 	Place  raftlog.Place
-	// Due is the time, in ms, at which the batch was to be delivered; 0: at once. PreparedDue: when its producer says so.
+	// Due is the batch's delivery time in ms. 0 means immediately, and PreparedDue means when its producer commits it.
 	Due int64
-	// Waits says that the batch is hidden until then: it gets no offsets from this entry.
+	// Waits indicates that the batch is hidden until then, and gets no offsets from this entry.
 	Waits bool
-	Mark  uint32 // what finds it meanwhile
+	Mark  uint32 // lookup value while it is hidden
 
-	// Ends is the transaction that the batch ends, but for its queue and the batch's offset; nil: it ends none that has records.
+	// Ends is the transaction that the batch ends, without its queue and last offset. It is nil unless the batch ends a
+	// transaction with records.
 	Ends *index.Ending
 
-	// Delivers is the hidden batch that gets its offsets, and QueueID the number that its queue must have.
+	// Delivers is the hidden batch that receives its offsets, and QueueID is the ID that its queue must have.
 	Delivers *HiddenBatch
 	QueueID  uint64
 }
 
-// Batches yields what the commands of an entry store and deliver, in the order of positions. A *Batch is valid until the next one. The
-// entry's time must be the one that apply saw; see Leaderships.Correct.
+// Batches yields the batches that an entry stores or delivers, in position order. Each *Batch is valid until the next
+// one. The entry's time must be the applied time; see Leaderships.Correct.
 func Batches(e *raftlog.Entry) iter.Seq[*Batch] {
 	return func(yield func(*Batch) bool) {
 		r := reading{entry: uint64(e.Index), time: e.Time}
@@ -53,19 +55,19 @@ func Batches(e *raftlog.Entry) iter.Seq[*Batch] {
 	}
 }
 
-// reading is the state of reading one entry.
+// entryReader is the state of reading one entry.
 type reading struct {
 	entry   uint64
-	time    int64 // the log's
-	command int   // number of the command that is read
+	time    int64 // log time
+	command int   // index of the current command
 	place   raftlog.Place
-	next    int // ordinal of the next record: they are numbered through the entry, those of refused batches too
+	next    int // ordinal of the next record in the entry; rejected batches count too
 	batches []Batch
-	append  Append // memory of the last one
+	append  Append // reused for each append
 }
 
-// begin goes on with the next command. Its first record follows that of the command before, unless the entry has lost commands that
-// nobody needs.
+// begin starts the next command. Its first record follows those of the previous command, unless packing has removed
+// commands from the entry.
 func (r *reading) begin(i int, c *raftlog.Applied) {
 	r.command, r.place, r.batches = i, c.Place, r.batches[:0]
 	if c.Packed {
@@ -73,10 +75,10 @@ func (r *reading) begin(i int, c *raftlog.Applied) {
 	}
 }
 
-// read finds what a command stores. One that is refused as a whole stores nothing.
+// read collects the batches of a command. A command that is rejected as a whole has none.
 func (r *reading) read(i int, c *raftlog.Applied) {
 	r.begin(i, c)
-	if c.Kind == KindAppend && c.Version == Version { // nearly all of them, so without new memory
+	if c.Kind == KindAppend && c.Version == Version { // the common case: avoid allocating
 		if r.append.decode(c.Head, c.Body) == nil {
 			_ = r.append.stores(r)
 		}
@@ -87,7 +89,8 @@ func (r *reading) read(i int, c *raftlog.Applied) {
 	}
 }
 
-// number gives positions to records. It fails if the entry has none left; the log weighs commands so that this does not happen.
+// number assigns positions to records. It fails if the entry has none left, which the log prevents through the weights
+// of commands.
 func (r *reading) number(count int) (message.Position, error) {
 	if r.next+count-1 > message.MaxOrdinal {
 		return 0, ErrBusy
@@ -97,12 +100,12 @@ func (r *reading) number(count int) (message.Position, error) {
 	return at, nil
 }
 
-// Entry describes the batch for the index, but for its offset. Time is the log's.
+// Entry returns the batch's index entry, without its offset. time is the log time.
 func (b *Batch) Entry(time int64) index.Entry {
 	e := index.Entry{Count: b.Count, Index: b.At.Index(), Ordinal: b.At.Ordinal()}
 	if d := b.Delivers; d != nil {
 		e.Size, e.Tag, e.HasTag, e.Refers = int(d.Size), d.Tag, d.HasTag, true
-		if e.MaxTime = d.Due; d.Due == PreparedDue { // its time is when it fell due, or was committed
+		if e.MaxTime = d.Due; d.Due == PreparedDue { // use the due time or the commit time
 			e.MaxTime = time
 		}
 		return e
@@ -114,11 +117,11 @@ func (b *Batch) Entry(time int64) index.Entry {
 	if b.Append.HasTag {
 		e.Tag, e.HasTag = b.Append.Tag, true
 	}
-	e.Dated = b.Append.Dated() && b.Due == 0 // what was to be delivered at a time counts from its delivery
+	e.Dated = b.Append.Dated() && b.Due == 0 // retention of a delayed batch counts from its delivery
 	return e
 }
 
-// Hidden describes a batch that waits for the index.
+// Hidden returns the index row of a hidden batch.
 func (b *Batch) Hidden(queue uint64) index.Hidden {
 	return index.Hidden{
 		Due: b.Due, At: uint64(b.At), Queue: queue, Offset: b.Place.Offset, Size: b.Place.Length, Count: uint32(b.Count),
@@ -133,7 +136,7 @@ func (b *Batch) Ending(queue uint64, base int64) index.Ending {
 	return e
 }
 
-// Ref says for the index where the bytes of a delivered batch lie.
+// Ref returns the index row that points to the bytes of a delivered batch.
 func (b *Batch) Ref(queue uint64, base int64) index.Ref {
 	return index.Ref{At: uint64(b.At), Body: b.Delivers.At, Due: b.Delivers.Due, Queue: queue, Base: base, Count: b.Delivers.Count}
 }

@@ -2,24 +2,24 @@ package state
 
 import "encoding/binary"
 
-// Recall takes scheduled batches out of the order of due times: to be delivered now, or never. Its answer is a []RecallOutcome.
+// Recall removes delayed batches from the schedule, to deliver them now or never. Its result is a []RecallOutcome.
 type Recall struct {
 	Deliver bool
 	Queues  []QueueID
 	Batches []HiddenBatch
 }
 
-// RecallOutcome is what became of the wish to recall a scheduled batch.
+// RecallOutcome is the result of recalling a delayed batch.
 type RecallOutcome uint8
 
-// The outcomes.
+// Values of RecallOutcome.
 const (
 	Recalled      RecallOutcome = iota
-	RecallTooLate               // it was delivered
-	RecalledAgain               // it had been recalled before
+	RecallTooLate               // already delivered
+	RecalledAgain               // already recalled
 )
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Recall) Kind() uint8 { return KindRecall }
 
 func (c *Recall) records() int { return countHidden(c.Batches) }

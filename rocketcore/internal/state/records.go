@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Records are those of coordinators: opaque values under keys, which the shard replicates and gives back. Values are replaced, never
-// changed in place.
+// Records is the table of coordinator records: opaque values by key, which the shard replicates. Values are replaced,
+// never modified in place.
 type Records struct{ table[string, []byte] }
 
 func newRecords() Records {

@@ -6,12 +6,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Refused has the positions of batches that lie in the log and were not stored, because their producer had sent them before, or out of
-// order. Nothing in the log itself tells, so whoever rebuilds an index from it needs this list. It is nearly always empty. Batches of
-// unknown queues are not in it: a rebuild sees those by itself.
+// Rejected holds the positions of batches that are in the log but were not stored, because they were duplicates or out
+// of order. The log does not record this, so an index rebuild needs the list. It is nearly always empty. Batches of
+// unknown queues are not listed, because a rebuild detects them itself.
 //
-// Positions stand in buckets of 65,536 entries, as differences, so that one costs two or three bytes; buckets go when the log's beginning
-// passes them.
+// Positions are delta-encoded in buckets of 65,536 entries, so each costs two or three bytes. A bucket is deleted when
+// the log's start passes it.
 type Refused struct{ table[uint64, refusedBucket] }
 
 type refusedBucket struct {
@@ -66,7 +66,7 @@ func (b *refusedBucket) each(bucket uint64, visit func(message.Position)) (messa
 	return at, nil
 }
 
-// add notes a position; positions rise.
+// add records a position. Positions must increase.
 func (t *Refused) add(p message.Position) {
 	bucket := p.Index() >> refusedBits
 	b := t.change(bucket)
@@ -77,12 +77,12 @@ func (t *Refused) add(p message.Position) {
 	b.last = p
 }
 
-// Within returns the positions of refused batches in entries first to last.
+// Within returns the positions of rejected batches in the entries first to last.
 func (t *Refused) Within(first, last uint64) map[message.Position]bool {
 	out := map[message.Position]bool{}
 	for bucket := first >> refusedBits; bucket <= last>>refusedBits; bucket++ {
 		if b := t.get(bucket); b != nil {
-			_, _ = b.each(bucket, func(p message.Position) { // it was checked when it came in
+			_, _ = b.each(bucket, func(p message.Position) { // validated on restore
 				if p.Index() >= first && p.Index() <= last {
 					out[p] = true
 				}
@@ -92,7 +92,7 @@ func (t *Refused) Within(first, last uint64) map[message.Position]bool {
 	return out
 }
 
-// Prune forgets what lies below entry index.
+// Prune drops the buckets below entry index.
 func (t *Refused) Prune(index uint64) {
 	for bucket := range t.all() {
 		if (bucket+1)<<refusedBits <= index {

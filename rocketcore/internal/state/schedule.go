@@ -7,27 +7,28 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Schedule stores batches of one queue that are delivered later. A producer's sequence runs through all of them. Those whose time has
-// come when the command is applied get their offsets at once. Its answer is an *Appended.
+// Schedule stores delayed batches of one queue. A producer's sequence numbers run through all of them. Batches that are
+// already due when the command is applied get their offsets immediately. Its result is an *Appended.
 type Schedule struct{ Parts []ScheduledPart }
 
-// ScheduledPart is a batch of a Schedule: what an Append is, and when it is to be delivered.
+// ScheduledPart is one batch of a Schedule: an Append and its due time.
 type ScheduledPart struct {
-	Due    int64  // ms; one that is not later than the entry's time is delivered at once
-	Mark   uint32 // what finds it again, while it waits
+	Due    int64  // ms; delivered immediately unless later than the entry's time
+	Mark   uint32 // lookup value while it is delayed
 	Append Append
 
-	// Offset and Size say where its append stands in the command; decode sets them.
+	// Offset and Size locate the append in the command. decode sets them.
 	Offset, Size uint32
 }
 
-// partBytes is what a part has in the head: due (8), size of its append (4), mark (4).
+// partBytes is the size of a part in the header: due (8), size of its append (4), ID hash (4).
 const partBytes = 16
 
-// ScheduleHead is the size of what stands before the appends: 0 number of parts (4), the parts, CRC-32C of all that (4).
+// ScheduleHead returns the size of the header before the appends: number of parts (4), the parts, and a CRC-32C of the
+// above (4).
 func ScheduleHead(parts int) int { return 4 + parts*partBytes + 4 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Schedule) Kind() uint8 { return KindSchedule }
 
 func (c *Schedule) records() int {
@@ -38,7 +39,7 @@ func (c *Schedule) records() int {
 	return n
 }
 
-// encode copies no batch if there is only one.
+// encode does not copy the batch if there is only one.
 func (c *Schedule) encode() (head, body []byte) {
 	le := binary.LittleEndian
 	head = le.AppendUint32(make([]byte, 0, ScheduleHead(len(c.Parts))+AppendHead), uint32(len(c.Parts)))

@@ -5,14 +5,14 @@ import (
 	"encoding/binary"
 )
 
-// Scheduled says which scheduled batches wait for their time; it follows from this and from what the index has. Everything that was
-// scheduled under a key up to the floor has been delivered or recalled; above it everything waits but what was recalled, so ten million
-// waiting batches take no room here.
+// Scheduled determines, together with the index, which delayed batches are pending. Every batch with a key up to the
+// floor has been delivered or recalled. Above the floor, every batch is pending unless it was recalled, so ten million
+// pending batches need no memory here.
 type Scheduled struct {
 	table[HiddenKey, struct{}] // keys above the floor that were recalled
 	floor                      HiddenKey
 	waiting                    int64
-	used                       bool // there ever was one
+	used                       bool // a batch was ever scheduled
 	order                      keyHeap
 }
 
@@ -38,7 +38,7 @@ func (t *Scheduled) restored() {
 	}
 }
 
-// appendSortedKey writes a key in 16 bytes, big-endian, so that keys of times since 1970 sort.
+// appendSortedKey appends a key as 16 big-endian bytes, so that keys with non-negative times sort correctly.
 func appendSortedKey(b []byte, k HiddenKey) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(k.Due)), k.At)
 }
@@ -47,7 +47,7 @@ func parseSortedKey(b []byte) HiddenKey {
 	return HiddenKey{Due: int64(binary.BigEndian.Uint64(b)), At: binary.BigEndian.Uint64(b[8:])}
 }
 
-// scheduledMeta is a version (1), the floor (16) and the number of what waits (8).
+// The meta record holds a version (1), the floor (16) and the number of pending batches (8).
 const (
 	scheduledVersion = 1
 	scheduledMeta    = 1 + 16 + 8
@@ -72,26 +72,26 @@ func (t *Scheduled) describeMeta() Description {
 	return Description{Name: "timers", Fields: append(KeyFields("floor-", t.floor), Field{"pending", t.waiting})}
 }
 
-// Floor is the key up to which nothing waits.
+// Floor returns the key up to which no batch is pending.
 func (t *Scheduled) Floor() HiddenKey { return t.floor }
 
 // Waiting is the number of batches that are neither delivered nor recalled.
 func (t *Scheduled) Waiting() int64 { return t.waiting }
 
-// Waits says whether what was scheduled under a key still waits.
+// Waits reports whether the batch scheduled under a key is still pending.
 func (t *Scheduled) Waits(k HiddenKey) bool { return k.Compare(t.floor) > 0 && !t.IsRecalled(k) }
 
-// IsRecalled says whether what was scheduled under a key above the floor was recalled.
+// IsRecalled reports whether the batch scheduled under a key above the floor was recalled.
 func (t *Scheduled) IsRecalled(k HiddenKey) bool { return t.row(k) != nil }
 
-// count changes the number of what waits.
+// count adjusts the number of pending batches.
 func (t *Scheduled) count(by int64) {
 	if by != 0 {
 		t.waiting, t.used = t.waiting+by, true
 	}
 }
 
-// recall takes what was scheduled under a key out of the order.
+// recall removes the batch with a key from the schedule.
 func (t *Scheduled) recall(k HiddenKey) RecallOutcome {
 	if k.Compare(t.floor) <= 0 {
 		return RecallTooLate
@@ -104,7 +104,7 @@ func (t *Scheduled) recall(k HiddenKey) RecallOutcome {
 	return Recalled
 }
 
-// raise moves the floor from one key to another, unless it is elsewhere, and forgets the recalls below it.
+// raise moves the floor to to if it is at from, and drops the recalled keys up to the new floor.
 func (t *Scheduled) raise(from, to HiddenKey) bool {
 	if from != t.floor || to.Compare(from) < 0 {
 		return false
@@ -116,7 +116,7 @@ func (t *Scheduled) raise(from, to HiddenKey) bool {
 	return true
 }
 
-// keyHeap has the smallest key first.
+// keyHeap is a min-heap of keys.
 type keyHeap []HiddenKey
 
 func (h keyHeap) Len() int           { return len(h) }

@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Settle says what became of records that a queue's group was lent. Its answer is a *Settled.
+// Acknowledge applies acknowledgements to a group's leased records in a queue. Its result is an *AcknowledgeResult.
 type Settle struct {
 	storesNothing
 	Group string
@@ -15,27 +15,27 @@ type Settle struct {
 	Items []Settlement
 }
 
-// Settlement is what became of one record.
+// Acknowledgement is a member's decision about one record.
 type Settlement struct {
 	Offset message.Offset
-	Holder uint64 // who has the record, or had it last
+	Holder uint64 // current or last holder of the record
 	Do     Verdict
 	For    int64 // ms, from the entry's time on, for Release and Extend
 }
 
-// Verdict is what becomes of a record that was lent.
+// AckType is the type of an acknowledgement.
 type Verdict uint8
 
-// What may become of it.
+// Values of AckType.
 const (
-	Accept  Verdict = 1 // it is settled: nobody gets it again
-	Release Verdict = 2 // somebody may get it again, at once or after a while
-	Extend  Verdict = 3 // its holder keeps it for so long from now on
-	Reject  Verdict = 4 // nobody gets it again, and it is to become a dead letter
-	Return  Verdict = 5 // it was not looked at: somebody may get it again, and this time does not count
+	Accept  Verdict = 1 // processed: never deliver the record again
+	Release Verdict = 2 // redeliver the record, immediately or after a delay
+	Extend  Verdict = 3 // extend the lease by the given time from now
+	Reject  Verdict = 4 // do not redeliver; the record becomes a dead letter
+	Return  Verdict = 5 // release the record without counting this delivery
 )
 
-// Settled is the answer to a Settle: why an item changed nothing, or nil, and how far the group has settled all.
+// AcknowledgeResult holds one error or nil per item, and the offset below which all records are acknowledged.
 type Settled struct {
 	Errs  []error
 	Until message.Offset
@@ -43,11 +43,11 @@ type Settled struct {
 
 const settlementBytes = 8 + 8 + 1 + 8
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Settle) Kind() uint8 { return KindSettle }
 
-// encode writes the length of the group's name (2), the name, queue (20), a count (4), and for each item offset (8), holder (8), what becomes of it
-// (1) and how long (8).
+// encode writes the length of the group name (2), the name, queue (20), a count (4), and for each item the offset (8),
+// holder (8), type (1) and duration (8).
 func (c *Settle) encode() (head, body []byte) {
 	le := binary.LittleEndian
 	b := make([]byte, 0, 2+len(c.Group)+queueBytes+4+len(c.Items)*settlementBytes)
@@ -87,7 +87,7 @@ func (c *Settle) apply(s *applying) any {
 	return out
 }
 
-// apply also takes the word of a holder whose time is over, as long as nobody else has got the record.
+// apply also accepts an expired lease, as long as no other member has acquired the record.
 func (i *Settlement) apply(s *applying, q *LeasedQueue) error {
 	r := s.Leases.row(LeaseKey{q.ID, i.Offset})
 	switch {
@@ -126,7 +126,7 @@ func (c *Settle) describe(d *Description, _ []byte, _ bool) {
 	}
 }
 
-// String names it, for people.
+// String returns the type's name.
 func (v Verdict) String() string {
 	return [...]string{"", "accept", "release", "extend", "reject", "return"}[v]
 }

@@ -2,11 +2,11 @@ package state
 
 import "encoding/binary"
 
-// Skip stands where an offline repair has dropped commands from an entry. It takes the positions that their records
-// had, so that those of the commands behind it stay the same. It is never proposed.
+// Skip replaces commands that an offline repair has dropped from an entry. It consumes the positions of their records,
+// so that later commands keep theirs. It is never proposed.
 type Skip struct{ Records uint32 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Skip) Kind() uint8 { return KindSkip }
 
 func (c *Skip) records() int { return int(c.Records) }
@@ -35,7 +35,7 @@ func (c *Skip) describe(d *Description, _ []byte, _ bool) { d.add("records", c.R
 // UnknownProducer is the producer id of a placeholder whose batch may have come from any producer.
 const UnknownProducer = -2
 
-// forgetSilent forgets the producers of a queue that have no open transaction, so that any sequence may come next.
+// forgetIdle removes a queue's producers that have no open transaction, so that any sequence number is accepted next.
 func (t *Producers) forgetSilent(queue uint64) {
 	for r := t.first(&t.silent); r != nil; {
 		next := t.next(r)

@@ -8,17 +8,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// State is what follows from applying the log's entries in order.
+// State is the result of applying the log's entries in order.
 //
-// The same entries give the same state on every replica, but for what depends on how the log is cut into segments: places in files, and
-// what is pruned with a segment. That is not in the hash.
+// The same entries give the same state on every replica, except for data that depends on segment boundaries: file
+// locations, and state that is pruned with a segment. The hash excludes that data.
 type State struct {
-	// Applied is the last entry with commands, or the checkpoint's, and Time its log time.
+	// Applied is the index of the last entry with commands, or of the checkpoint. Time is its log time.
 	Applied uint64
 	Time    int64
 
 	hash        uint64
-	NextQueue   uint64 // number of the next queue that is opened, or lent by records; numbers are never used again
+	NextQueue   uint64 // ID of the next queue or leased queue; IDs are never reused
 	Leaderships Leaderships
 	Queues      Queues
 	Producers   Producers
@@ -32,69 +32,72 @@ type State struct {
 	LeasedQueues LeasedQueues
 	Leases       Leases
 
-	// Index is where apply describes what it stores: that of the segment which the entry lies in.
+	// Index is the index of the current entry's segment, to which apply adds the stored batches.
 	Index *index.Memory
 
-	kinds   []recordKind // of a checkpoint's records
+	kinds   []recordKind // kinds of checkpoint records
 	faults  Faults
 	current applying
 }
 
-// Faults are deliberate ones that a simulation must detect. Nothing but the tests of test/sim sets them.
+// Faults are deliberate bugs that a simulation must detect. Only tests set them.
 type Faults struct {
-	// ForgetProducers stores every batch of an idempotent producer, also one that is stored already.
+	// ForgetProducers stores every batch of an idempotent producer, even duplicates.
 	ForgetProducers bool
-	// StaleFires has leaders deliver delayed messages as if they knew nothing of what others have delivered, and takes away the check
-	// that this is void.
+	// StaleFires makes leaders ignore the deliveries of earlier leaders, and disables the check that rejects stale Fire
+	// commands.
 	StaleFires bool
-	// RepeatOnce stores what is to be stored once as often as it is asked for.
+	// RepeatOnce ignores idempotency keys.
 	RepeatOnce bool
-	// EarlyTombstones has compaction take tombstones as soon as it sees them for the second time.
+	// EarlyTombstones makes compaction remove tombstones the second time it sees them.
 	EarlyTombstones bool
-	// ForgetNewest has compaction lose the newest batch that it reads.
+	// ForgetNewest makes compaction lose the newest batch that it reads.
 	ForgetNewest bool
-	// UnstableReads has readers of committed records read on behind open transactions.
+	// UnstableReads lets read-committed readers read past open transactions.
 	UnstableReads bool
-	// ForgetAborted has the index call aborted transactions committed.
+	// ForgetAborted makes the index record aborted transactions as committed.
 	ForgetAborted bool
-	// LendTwice lends a record to others while a member has it.
+	// LeaseTwice lets other members acquire a record that a member still holds.
 	LendTwice bool
-	// ForgetAccepted has records come again that were settled.
+	// ForgetAccepted redelivers acknowledged records.
 	ForgetAccepted bool
-	// Uncounted does not count how often a record is lent.
+	// Uncounted does not increment delivery counts.
 	Uncounted bool
-	// DropLapsed settles a record whose lease has lapsed, instead of lending it again.
+	// DropLapsed acknowledges a record whose lease has expired, instead of redelivering it.
 	DropLapsed bool
 }
 
-// Effects are what an entry did besides changing the state: what others have to be told, and what there is to count. None of it is state.
+// Effects holds the side effects of an entry: notifications and counts for metrics. They are not part of the state.
 type Effects struct {
-	// Batches, Records and Bytes got their offsets. Keyed says that some of the records may have keys by which they can be found.
+	// Batches, Records and Bytes count the data that received offsets. Keyed indicates that some of the records may
+	// have indexable keys.
 	Batches, Records, Bytes int
 	Keyed                   bool
-	// Refused batches were not stored, those that a producer had sent before included: Duplicates.
+	// Rejected counts the batches that were not stored, including Duplicates.
 	Refused, Duplicates int
-	// Scheduled has the batches that wait for their time from now on.
+	// Scheduled lists the newly stored delayed batches.
 	Scheduled []index.Hidden
-	// Delivered batches had been scheduled; those that had fallen due are also Fired.
+	// Delivered counts delivered delayed batches. Fired counts those of them that were due.
 	Delivered, Fired, Recalled int
 	// Prepared, Checks and Decided count transactional messages.
 	Prepared, Checks int
 	Decided          [outcomes]int
 	// Committed and Aborted count the queues in which a Kafka transaction with records has ended.
 	Committed, Aborted int
-	// Lent counts records that members of groups were lent, LentAgain those of them that were lent before, and Accepted those that are settled.
+	// Acquired counts the records leased to group members, Redelivered those of them that were delivered before, and
+	// Accepted the records acknowledged.
 	Lent, LentAgain, Accepted int
-	// Changes are those of committed offsets and of coordinators' records, in order.
+	// Changes lists the changes to committed offsets and coordinator records, in order.
 	Changes []Change
-	// Watched has the numbers of queues that have changed, or are gone, and whose Watched was set. It is not set any more.
+	// Watched lists the IDs of watched queues that changed or were deleted. Their Watched flag has been cleared.
 	Watched []uint64
-	// Freed is how many bytes of batches are not needed any more, and MayReclaim says that a whole segment may not be.
+	// Freed is the size of the batches that are no longer needed. MayReclaim indicates that a whole segment may be
+	// free.
 	Freed      int64
 	MayReclaim bool
 }
 
-// New returns the state of a shard in which nothing has happened yet.
+// New returns the state of an empty shard.
 func New(faults Faults) *State {
 	s := &State{
 		NextQueue: 1, Queues: newQueues(), Producers: newProducers(DefaultProducers), Offsets: newOffsets(), Records: newRecords(),
@@ -114,7 +117,7 @@ func New(faults Faults) *State {
 	return s
 }
 
-// applying is the entry that is being applied.
+// applyContext is the context of the entry being applied.
 type applying struct {
 	*State
 	reading
@@ -122,12 +125,12 @@ type applying struct {
 	onceKey  string       // of the Once that is being applied
 	verified Verification // of the BeginTransaction that is being applied
 	size     int          // number of commands
-	answers  []Appended   // of appends; never grows beyond its capacity
+	answers  []Appended   // results of appends; never reallocated
 	effects  Effects
 }
 
-// Apply applies one entry: the only way in which the state changes. Each command says what its answer is; an error is one, too. The
-// effects are valid until the next call.
+// Apply applies one entry, and is the only way to change the state. Each command documents its result, which may be an
+// error. The effects are valid until the next call.
 func (s *State) Apply(e *raftlog.Entry, answers []any) *Effects {
 	s.Applied, s.Time = uint64(e.Index), e.Time
 	if s.Leaderships.begin(e) {
@@ -140,14 +143,14 @@ func (s *State) Apply(e *raftlog.Entry, answers []any) *Effects {
 	for i := range e.Commands {
 		answers[i] = a.command(i, &e.Commands[i])
 	}
-	a.append = Append{} // the entry's memory is used again
+	a.append = Append{} // the entry's memory is reused
 	clear(a.batches[:cap(a.batches)])
 	return &a.effects
 }
 
 func (s *applying) command(i int, c *raftlog.Applied) any {
 	s.begin(i, c)
-	if c.Kind == KindAppend && c.Version == Version { // nearly all of them, so without new memory
+	if c.Kind == KindAppend && c.Version == Version { // the common case: avoid allocating
 		if s.append.decode(c.Head, c.Body) != nil {
 			return ErrUndecodable
 		}
@@ -160,7 +163,7 @@ func (s *applying) command(i int, c *raftlog.Applied) any {
 	return cmd.apply(s)
 }
 
-// answer returns a result whose memory it shares with those of the entry's other appends.
+// newResult stores an append's result in a slice shared by the entry's appends.
 func (s *applying) answer(at Appended) *Appended {
 	if s.answers == nil {
 		s.answers = make([]Appended, 0, s.size)
@@ -169,8 +172,8 @@ func (s *applying) answer(at Appended) *Appended {
 	return &s.answers[len(s.answers)-1]
 }
 
-// offer asks whether a batch may be stored; if not, it returns the answer. Count is the number of records that come with it, and base the
-// offset that a duplicate will be answered with.
+// offer checks whether a batch may be stored. It returns nil if so, and otherwise the command's result. count is the
+// number of records in the command, and base is the offset to report for later duplicates.
 func (s *applying) offer(q *queueRow, b *Batch, count int, base message.Offset) any {
 	var before *Appended
 	var err error
@@ -191,7 +194,7 @@ func (s *applying) offer(q *queueRow, b *Batch, count int, base message.Offset) 
 	return s.answer(*before)
 }
 
-// store gives a batch its offsets, at the queue's end.
+// store assigns a batch its offsets at the end of the queue.
 func (s *applying) store(row *queueRow, e *index.Entry, keyless bool) {
 	q := &row.value
 	e.Base = int64(q.End)
@@ -208,7 +211,7 @@ func (s *applying) store(row *queueRow, e *index.Entry, keyless bool) {
 	s.tell(q)
 }
 
-// tell notes that a queue has changed, or goes, if anybody waits for that.
+// notify records that a queue has changed or was deleted, if it is watched.
 func (s *applying) tell(q *Queue) {
 	if q.Watched {
 		q.Watched = false

@@ -2,11 +2,11 @@ package state
 
 import "iter"
 
-// table holds one kind of the shard's objects by their keys. The rows lie in slabs, so that the garbage collector need not look at them
-// where K and V have no pointers: there may be a hundred thousand queues, and a million producers.
+// table holds one kind of the shard's objects by key. Rows are allocated in slabs, which the garbage collector need not
+// scan if K and V have no pointers: there may be a hundred thousand queues and a million producers.
 //
-// A table can be written to a checkpoint while it changes on. It knows which rows changed since the last checkpoint; a row that changes
-// while it is being written has its old form kept. So touch comes before every change of a row's value.
+// A table can be checkpointed while it changes. It tracks the rows changed since the last checkpoint, and saves the old
+// value of a row that changes during the write. touch must therefore precede every change of a row's value.
 type table[K comparable, V any] struct {
 	form   form[K, V]
 	places places[K]
@@ -15,7 +15,7 @@ type table[K comparable, V any] struct {
 	used   uint32
 
 	changed changedRows[K] // since the last checkpoint was begun
-	writing *writing[K]    // the checkpoint that was begun and not released
+	writing *writing[K]    // the checkpoint in progress, if any
 }
 
 type row[K comparable, V any] struct {
@@ -23,18 +23,18 @@ type row[K comparable, V any] struct {
 	value V
 	place uint32
 
-	// The entries before and behind it in a chain: places plus one, 0 = none.
+	// Previous and next row in a chain: row ID plus one, or 0.
 	before, behind uint32
 }
 
-// form says how a table's rows stand in a checkpoint, and how they read to people.
+// rowCodec defines the checkpoint encoding of a table's rows and their description for inspectors.
 type form[K comparable, V any] struct {
 	kind     byte // the first byte of a record's key
 	key      func(b []byte, k K) []byte
 	value    func(v *V) []byte // never nil
 	parse    func(key, value []byte) (K, V, error)
 	describe func(k K, v *V) Description
-	split    func(k K) (page K, slot int) // see places; may be nil
+	split    func(k K) (page K, slot int) // see rowIndex; may be nil
 }
 
 const slabRows = 256
@@ -48,7 +48,7 @@ func (t *table[K, V]) Len() int { return t.places.count }
 
 func (t *table[K, V]) at(place uint32) *row[K, V] { return &t.slabs[place/slabRows][place%slabRows] }
 
-// row returns a row, nil if there is none. The pointer is valid until the row is removed.
+// row returns a row, or nil. The pointer is valid until the row is removed.
 func (t *table[K, V]) row(k K) *row[K, V] {
 	place, ok := t.places.get(k)
 	if !ok {
@@ -57,7 +57,7 @@ func (t *table[K, V]) row(k K) *row[K, V] {
 	return t.at(place)
 }
 
-// get returns a value to look at, nil if there is none.
+// get returns a value for reading, or nil.
 func (t *table[K, V]) get(k K) *V {
 	if r := t.row(k); r != nil {
 		return &r.value
@@ -65,7 +65,7 @@ func (t *table[K, V]) get(k K) *V {
 	return nil
 }
 
-// change returns a value to be changed, nil if there is none.
+// change returns a value for modification, or nil.
 func (t *table[K, V]) change(k K) *V {
 	r := t.row(k)
 	if r == nil {
@@ -75,14 +75,14 @@ func (t *table[K, V]) change(k K) *V {
 	return &r.value
 }
 
-// add adds a row, whose key is not there yet.
+// add adds a row. Its key must not exist.
 func (t *table[K, V]) add(k K, v V) *row[K, V] {
 	r := t.insert(k, v)
 	t.changed.add(k, r.place)
 	return r
 }
 
-// insert adds a row that the last checkpoint has.
+// insert adds a row without marking it as changed, as for a row of the last checkpoint.
 func (t *table[K, V]) insert(k K, v V) *row[K, V] {
 	place := t.used
 	if n := len(t.free); n > 0 {
@@ -96,7 +96,7 @@ func (t *table[K, V]) insert(k K, v V) *row[K, V] {
 	return r
 }
 
-// remove removes a row and says whether there was one.
+// remove removes a row and reports whether it existed.
 func (t *table[K, V]) remove(k K) bool {
 	r := t.row(k)
 	if r == nil {
@@ -110,7 +110,7 @@ func (t *table[K, V]) remove(k K) bool {
 	return true
 }
 
-// touch comes before each change of a row.
+// touch marks a row as changed. It must precede each change.
 func (t *table[K, V]) touch(r *row[K, V]) {
 	if t.changed.rows.has(r.place) {
 		return
@@ -139,8 +139,8 @@ func (t *table[K, V]) keys() iter.Seq[K] {
 	}
 }
 
-// Some yields the rows in some places from one on, and says where to go on. A row keeps its place, so that a table can be looked through
-// a part at a time while it changes.
+// Some yields the rows among count row IDs starting at from, and returns the next cursor. Row IDs are stable, so a
+// table can be scanned in chunks while it changes.
 func (t *table[K, V]) Some(from, count uint32, yield func(K, *V)) (next uint32, more bool) {
 	for ; count > 0 && from < t.used; from, count = from+1, count-1 {
 		r := t.at(from)
@@ -151,8 +151,8 @@ func (t *table[K, V]) Some(from, count uint32, yield func(K, *V)) (next uint32, 
 	return from, from < t.used
 }
 
-// chain is an order of some of a table's rows. A row stands in one chain at most.
-type chain struct{ first, last uint32 } // places plus one, 0 = none
+// chain is a doubly linked list of a table's rows. A row is in at most one chain.
+type chain struct{ first, last uint32 } // row ID plus one; 0 if empty
 
 // link puts a row at the end of a chain.
 func (t *table[K, V]) link(c *chain, r *row[K, V]) {
@@ -180,10 +180,10 @@ func (t *table[K, V]) unlink(c *chain, r *row[K, V]) {
 	r.before, r.behind = 0, 0
 }
 
-// first is the first row of a chain, nil if it has none.
+// first returns the first row of a chain, or nil.
 func (t *table[K, V]) first(c *chain) *row[K, V] { return t.linked(c.first) }
 
-// next is the row behind one in its chain, nil behind the last.
+// next returns the next row in a row's chain, or nil.
 func (t *table[K, V]) next(r *row[K, V]) *row[K, V] { return t.linked(r.behind) }
 
 func (t *table[K, V]) linked(place uint32) *row[K, V] {

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// changedRows is what a checkpoint has to write of a table. Rows are known by their places, so that a change costs no look-up, and a checkpoint
-// reads them in the order in which they lie in memory.
+// changedRows is the part of a table that a checkpoint must write. Rows are tracked by ID, so a change needs no lookup
+// and a checkpoint reads the rows in memory order.
 type changedRows[K comparable] struct {
-	rows placeSet       // that changed or came, and are there
-	came placeSet       // those of them whose keys no checkpoint has
-	gone map[K]struct{} // keys that a checkpoint may have, and the table has not
+	rows placeSet       // existing rows that were changed or added
+	came placeSet       // subset of rows whose keys are in no checkpoint
+	gone map[K]struct{} // removed keys that a checkpoint may contain
 }
 
 func (c *changedRows[K]) add(k K, place uint32) {
@@ -25,7 +25,7 @@ func (c *changedRows[K]) add(k K, place uint32) {
 
 func (c *changedRows[K]) remove(k K, place uint32) {
 	c.rows.remove(place)
-	if c.came.has(place) { // no checkpoint needs to hear of it: leases come and go by the million
+	if c.came.has(place) { // never checkpointed, so no deletion is needed; leases are very short-lived
 		c.came.remove(place)
 		return
 	}
@@ -35,19 +35,19 @@ func (c *changedRows[K]) remove(k K, place uint32) {
 	c.gone[k] = struct{}{}
 }
 
-// writing is what had changed when a checkpoint was begun.
+// frozenChanges is the set of changes at the time a checkpoint began.
 type writing[K comparable] struct {
 	changedRows[K]
-	old map[uint32]rowRecord[K] // by place: those of rows that have changed or gone since, as they were at that moment
+	old map[uint32]rowRecord[K] // by row ID: frozen values of rows that have since changed or been removed
 }
 
-// rowRecord is a row with its value in a checkpoint's form.
+// rowRecord is a row's key and its encoded value.
 type rowRecord[K comparable] struct {
 	key   K
 	value []byte
 }
 
-// freeze begins a checkpoint with the rows as they are now. The one before must have been released.
+// freeze begins a checkpoint of the current rows. The previous checkpoint must have been released.
 func (t *table[K, V]) freeze() {
 	if t.writing != nil {
 		panic("the last checkpoint was not released")
@@ -62,7 +62,7 @@ func (t *table[K, V]) release(published bool) {
 	if published || w == nil {
 		return
 	}
-	// Apply waits for this, so it looks at each row that changed meanwhile, and not at each that the checkpoint had.
+	// This blocks apply, so visit only the rows that changed since freeze, not all rows of the checkpoint.
 	if len(w.gone) > 0 {
 		for place := range c.came.all() {
 			k := t.at(place).key
@@ -80,10 +80,11 @@ func (t *table[K, V]) release(published bool) {
 	c.rows.addAll(w.rows)
 }
 
-// writtenAtOnce is how many rows are written while changes are held off.
+// writtenAtOnce is the number of rows encoded per lock acquisition.
 const writtenAtOnce = 128
 
-// write emits the rows that had changed when the checkpoint was begun, as they were then; nil for those that were gone.
+// write emits the rows that had changed when the checkpoint began, with their values at that time, or nil if they were
+// removed.
 func (t *table[K, V]) write(lock sync.Locker, emit func(key, value []byte) error) error {
 	w, key := t.writing, []byte{t.form.kind}
 	for k := range w.gone {
@@ -105,7 +106,7 @@ func (t *table[K, V]) write(lock sync.Locker, emit func(key, value []byte) error
 	return nil
 }
 
-// frozenRows appends some rows as they were when the checkpoint was begun.
+// frozenRows appends some rows with their values at the time the checkpoint began.
 func (t *table[K, V]) frozenRows(lock sync.Locker, places []uint32, records []rowRecord[K]) []rowRecord[K] {
 	lock.Lock()
 	defer lock.Unlock()
@@ -122,7 +123,7 @@ func (t *table[K, V]) frozenRows(lock sync.Locker, places []uint32, records []ro
 
 func (t *table[K, V]) kind() byte { return t.form.kind }
 
-// restore takes a record that write emitted.
+// restore loads a record that write emitted.
 func (t *table[K, V]) restore(key, value []byte) error {
 	k, v, err := t.form.parse(key, value)
 	if err == nil {
@@ -131,7 +132,7 @@ func (t *table[K, V]) restore(key, value []byte) error {
 	return err
 }
 
-// restored is for tables that keep more than rows.
+// restored is a hook for tables with derived data.
 func (t *table[K, V]) restored() {}
 
 func (t *table[K, V]) explain(key, value []byte) (Description, error) {

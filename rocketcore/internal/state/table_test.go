@@ -20,8 +20,8 @@ func testTable() table[int, string] {
 	})
 }
 
-// TestTablesAreWrittenAsTheyWere changes a table while it is written to checkpoints, at random, and wants each published checkpoint to have
-// the rows of the moment at which it was begun.
+// TestCheckpointIsPointInTime changes a table at random during checkpoints. Each published checkpoint must have the
+// rows as of the time it began.
 func TestTablesAreWrittenAsTheyWere(t *testing.T) {
 	const keys = 3 * writtenAtOnce
 	for seed := range uint64(20) {
@@ -76,7 +76,7 @@ func TestTablesAreWrittenAsTheyWere(t *testing.T) {
 	}
 }
 
-// A row that comes and goes between two checkpoints costs nothing afterwards.
+// A row that is added and removed between two checkpoints leaves no state behind.
 func TestShortLivedRowsLeaveNothing(t *testing.T) {
 	table := testTable()
 	for k := range 1000 {
@@ -89,7 +89,7 @@ func TestShortLivedRowsLeaveNothing(t *testing.T) {
 	}
 }
 
-// TestSome walks a table a few places at a time, with free places in it.
+// TestSome scans a table with free row IDs, a few rows at a time.
 func TestSome(t *testing.T) {
 	table := testTable()
 	for k := range 9 {
@@ -110,7 +110,7 @@ func TestSome(t *testing.T) {
 	}
 }
 
-// restored is a state that was written to a checkpoint and read again.
+// restored writes a state to a checkpoint and restores it.
 func restored(t testing.TB, s *State) *State {
 	t.Helper()
 	next := New(Faults{})
@@ -135,7 +135,7 @@ func restored(t testing.TB, s *State) *State {
 	return next
 }
 
-// touchAll has the next checkpoint write everything.
+// touchAll makes the next checkpoint write every row.
 func (s *State) touchAll() {
 	touchAll(&s.Queues.table)
 	touchAll(&s.Producers.table)

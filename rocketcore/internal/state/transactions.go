@@ -6,21 +6,21 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A transaction of a Kafka producer is open in a queue from its first batch there to the control batch that ends it. Readers who want
-// committed records only read up to the first offset of all that are open, the last stable offset.
+// A Kafka transaction is open in a queue from its first batch there until the control batch that ends it.
+// Read-committed readers stop at the lowest first offset of all open transactions: the last stable offset.
 
-// transactions is what a queue knows of a producer's transactions.
+// transactions is a producer's transaction state in a queue.
 type transactions struct {
-	// Begun is the first offset of the open transaction; -1: none is open.
+	// Begun is the first offset of the open transaction, or -1 if there is none.
 	Begun message.Offset
-	// CoordinatorEpoch is that of whoever ended the last one; -1: nobody has yet.
+	// CoordinatorEpoch is the epoch of the coordinator that ended the last transaction, or -1.
 	CoordinatorEpoch int32
-	ended            uint64 // the entry that did so; 0: there was none
+	ended            uint64 // index of the entry that ended it, or 0
 }
 
 var noTransactions = transactions{Begun: -1, CoordinatorEpoch: -1}
 
-// transactionsForm is the size in a checkpoint. Producers who never had a transaction have nothing there.
+// transactionsForm is the encoded size in a checkpoint. It is omitted for producers that never had a transaction.
 const transactionsForm = 8 + 4 + 8
 
 func (x transactions) encode(b []byte) []byte {
@@ -48,31 +48,32 @@ func decodeTransactions(b []byte) (transactions, error) {
 	return x, nil
 }
 
-// Verification says that a transaction's coordinator was asked whether a batch belongs to one that is open. A batch that begins a
-// transaction in a queue needs it.
+// Verification records that the coordinator has confirmed that a batch belongs to an open transaction. A batch needs it
+// to begin a transaction in a queue.
 type Verification struct {
-	// Asked is the last entry that was applied when the coordinator was asked. What ended the transaction since is not among those, and
-	// makes the answer void; but for Strict, where the end of a transaction has fenced its epoch, and another one may have ended since.
+	// CheckedAt is the applied index at the time the coordinator was queried. A transaction end after that index
+	// invalidates the verification, except with Strict: there an end fences its own epoch, so a later end may belong to
+	// another transaction.
 	Asked uint64
-	// Strict says that each transaction has an epoch of its own, so that a producer whom the queue does not know begins with sequence 0.
+	// Strict indicates that each transaction has its own epoch, so an unknown producer must begin with sequence 0.
 	Strict bool
-	// Term, if it is not 0, is the leadership under which the coordinator took the queue into the transaction, by a command of this log that may
-	// not have been durable yet. Under another one that command may be missing, and the batch is void. It goes with Strict only, and Asked
-	// says nothing more.
+	// Term, if nonzero, is the leader term in which the coordinator added the queue to the transaction, by a command in
+	// this log that may not have been durable yet. In another term that command may be missing, so the batch is
+	// rejected. Term requires Strict, and CheckedAt is then ignored.
 	Term uint64
 }
 
-// holds says that what the coordinator said is true under a term.
+// holds reports whether the verification is valid in a term.
 func (v *Verification) holds(term uint64) bool { return v.Term == 0 || v.Term == term }
 
-// membership says how a batch is related to transactions.
+// membership describes a batch's relation to transactions.
 type membership struct {
 	transactional bool
 	Verification
 }
 
-// check says whether a batch may be stored beside what the queue knows of its producer. A late batch must not begin a transaction that nobody
-// would end.
+// check validates a batch against its producer's transaction state. A late batch must not begin a transaction that no
+// coordinator would end.
 func (m *membership) check(p *Producer, epoch int16) error {
 	open := p.Begun >= 0
 	switch {
@@ -90,7 +91,7 @@ func (m *membership) check(p *Producer, epoch int16) error {
 	return nil
 }
 
-// linkOpen puts a producer whose transaction has just begun behind those of its queue.
+// linkOpen appends a producer whose transaction has just begun to its queue's open list.
 func (t *Producers) linkOpen(r *producerRow) {
 	c := t.open[r.key.Queue]
 	t.link(&c, r)
@@ -118,11 +119,11 @@ func (t *Producers) Stable(q *Queue) message.Offset {
 	return q.End
 }
 
-// Open is how many transactions are open, each counted in every queue that it has records in.
+// Open returns the number of open transactions, each counted once per queue in which it has records.
 func (t *Producers) Open() int { return t.opened }
 
-// Transaction is what a queue knows of a producer's transactions: the first offset of the open one, -1 if none is, and the epoch that the
-// producer has there.
+// Transaction returns the first offset of a producer's open transaction in a queue, or -1, and the producer's epoch
+// there.
 func (t *Producers) Transaction(k ProducerKey) (begun message.Offset, epoch int16) {
 	if p := t.get(k); p != nil {
 		return p.Begun, p.Epoch
@@ -130,7 +131,7 @@ func (t *Producers) Transaction(k ProducerKey) (begun message.Offset, epoch int1
 	return -1, -1
 }
 
-// end takes the end of a transaction. Fresh says that it is one that the queue has not seen, so that it needs a control batch.
+// end applies the end of a transaction. fresh reports that it is not a repeat, and therefore needs a control batch.
 func (t *Producers) end(k ProducerKey, c *EndTransaction, begun message.Offset, time int64, at message.Position) (fresh bool, err error) {
 	r := t.row(k)
 	if r == nil {

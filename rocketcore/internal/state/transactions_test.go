@@ -19,8 +19,8 @@ func stableOf(t *Producers, queue uint64) message.Offset {
 	return t.Stable(&Queue{ID: queue, End: 1000})
 }
 
-// TestOpenTransactionsStay: a producer with an open transaction is not forgotten for its silence, nor to make room for others, and its queue
-// stays unstable from the first of them on, through a checkpoint, too.
+// TestOpenTransactionsAreKept checks that a producer with an open transaction is neither expired nor evicted, and that
+// the last stable offset stays at the first open transaction, also across a checkpoint.
 func TestOpenTransactionsStay(t *testing.T) {
 	s := New(Faults{})
 	s.Producers.limit = 3
@@ -57,7 +57,7 @@ func TestOpenTransactionsStay(t *testing.T) {
 			begun     message.Offset
 			stable    message.Offset
 			stillOpen int
-		}{{3, 10, 0, 2}, {5, 0, 20, 1}, {4, 20, 1000, 0}} { // whichever ends, the first of the others counts
+		}{{3, 10, 0, 2}, {5, 0, 20, 1}, {4, 20, 1000, 0}} { // after each end, the first remaining transaction counts
 			fresh, err := p.end(ProducerKey{1, step.id}, &EndTransaction{ProducerID: step.id}, step.begun, 5, message.NewPosition(uint64(20+step.id), 0))
 			if err != nil || !fresh || stableOf(p, 1) != step.stable || p.Open() != step.stillOpen {
 				t.Errorf("producer %d ended: %t, %v, stable up to %d, %d are open, want %+v", step.id, fresh, err, stableOf(p, 1), p.Open(), step)
@@ -69,7 +69,7 @@ func TestOpenTransactionsStay(t *testing.T) {
 	}
 }
 
-// TestDeletedQueuesHaveNoTransactions deletes a queue with open transactions beside another one.
+// TestDeletedQueuesHaveNoTransactions deletes one of two queues with open transactions.
 func TestDeletedQueuesHaveNoTransactions(t *testing.T) {
 	p := newProducers(DefaultProducers)
 	for i := range int64(6) {
@@ -83,7 +83,7 @@ func TestDeletedQueuesHaveNoTransactions(t *testing.T) {
 	}
 }
 
-// TestEnds: what becomes of an end, by the epochs of producer and coordinator.
+// TestEnds checks the result of ending a transaction for combinations of producer and coordinator epochs.
 func TestEnds(t *testing.T) {
 	for _, c := range []struct {
 		why   string

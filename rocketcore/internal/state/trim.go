@@ -6,30 +6,30 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Trim moves starts of queues forward. Its answer is a Trimmed.
+// Trim advances the start offsets of queues. Its result is a Trimmed.
 type Trim struct {
 	storesNothing
 	Starts []NewStart
 }
 
-// NewStart moves a queue's start to an offset. Bytes is what the queue had taken up to there since it was opened: the proposer knows it
-// from the index, which apply does not read.
+// NewStart is a queue's new start offset. Bytes is the total size appended to the queue below that offset. The proposer
+// reads it from the index, which apply does not read.
 type NewStart struct {
 	Queue message.Queue
 	Start message.Offset
 	Bytes int64
 }
 
-// Trimmed has the start of each queue in the command, or why it has none there.
+// Trimmed holds the start offset or an error for each queue in the command.
 type Trimmed []TrimmedQueue
 
-// TrimmedQueue is the answer for one queue.
+// TrimmedQueue is the result for one queue.
 type TrimmedQueue struct {
 	Start message.Offset
 	Err   error
 }
 
-// Kind is the command's number.
+// Kind returns the command's kind.
 func (*Trim) Kind() uint8 { return KindTrim }
 
 const startBytes = queueBytes + 16

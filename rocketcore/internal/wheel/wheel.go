@@ -1,14 +1,15 @@
-// Package wheel holds the timers of scheduled batches that fall due next.
+// Package wheel holds the timers of the delayed batches that are due next.
 //
-// A Wheel is a leader's window on the index: the timers of the next minutes, a bounded number of them. What lies further ahead stays in the
-// sorted sections of sidecars and costs no memory. It is no state: it is read from the index when a leadership begins.
+// A Wheel is a leader's window on the index: a bounded number of timers for the next minutes. Later timers stay in the
+// sorted sections of sidecars and use no memory. A Wheel is not replicated state: it is loaded from the index when a
+// leadership begins.
 //
-//	g := wheel.NewGather(w.Room(), until)        // what comes next
+//	g := wheel.NewGather(w.Free(), until)        // load the next timers
 //	leaf.EachHidden(w.Horizon(), g.Add)
 //	w.Extend(g.Done())
 //	for r := w.Next(); r != nil && r.Due <= now; r = w.Next() { due = append(due, w.Pop()) }
 //
-// It reads no clock, no disk and no log. When to look, and to propose what is due, is the engine's business.
+// The package reads no clock, disk or log. The engine decides when to check the wheel and proposes the deliveries.
 package wheel
 
 import (
@@ -18,14 +19,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/index"
 )
 
-// Row is a scheduled batch as the index describes it.
+// Row is the index row of a delayed batch.
 type Row = index.Hidden
 
-// Key is where it stands in the order of due times.
+// Key is a row's sort key: due time, then position.
 type Key = index.HiddenKey
 
-// Wheel holds the timers that fall due next: all of those above the floor and up to its horizon. It is no state, but a bounded
-// window on what the index has; what lies beyond the horizon is read when its time comes near. It is for one goroutine.
+// Wheel holds all timers above the floor and up to its horizon. It is a bounded window on the index; timers beyond the
+// horizon are loaded as their time approaches. It is not safe for concurrent use.
 type Wheel struct {
 	limit   int
 	horizon Key
@@ -38,16 +39,16 @@ func NewWheel(limit int) *Wheel { return &Wheel{limit: max(limit, 1)} }
 // Reset empties the wheel; its horizon is the floor.
 func (w *Wheel) Reset(floor Key) { w.rows, w.horizon = nil, floor }
 
-// Horizon is the key up to which the wheel holds everything.
+// Horizon returns the key up to which the wheel is complete.
 func (w *Wheel) Horizon() Key { return w.horizon }
 
 // Len is the number of rows.
 func (w *Wheel) Len() int { return len(w.rows) }
 
-// Room is how many rows may be added at once.
+// Free returns the number of rows that can be added before the limit is reached.
 func (w *Wheel) Room() int { return max(w.limit-len(w.rows), 0) }
 
-// Offer adds a row if it lies below the horizon. A wheel that holds twice its limit lets go of the later half.
+// Offer adds a row unless it is beyond the horizon. A wheel that reaches twice its limit evicts the later half.
 func (w *Wheel) Offer(r *Row) bool {
 	if r.Key().Compare(w.horizon) > 0 {
 		return false
@@ -61,7 +62,7 @@ func (w *Wheel) Offer(r *Row) bool {
 	return true
 }
 
-// Extend adds all that lies beyond the horizon and up to a new one. A row may be given twice.
+// Extend adds the rows between the current horizon and a new one. Duplicate rows are ignored.
 func (w *Wheel) Extend(rows []Row, horizon Key) {
 	if horizon.Compare(w.horizon) <= 0 {
 		return
@@ -77,7 +78,7 @@ func (w *Wheel) Extend(rows []Row, horizon Key) {
 	w.horizon = horizon
 }
 
-// Next is the first row, nil if there is none.
+// Next returns the first row, or nil if the wheel is empty.
 func (w *Wheel) Next() *Row {
 	if len(w.rows) == 0 {
 		return nil
@@ -85,7 +86,7 @@ func (w *Wheel) Next() *Row {
 	return &w.rows[0]
 }
 
-// Pop takes the first row, which must be there.
+// Pop removes and returns the first row. The wheel must not be empty.
 func (w *Wheel) Pop() Row { return heap.Pop(&w.rows).(Row) }
 
 type rowHeap []Row
@@ -101,22 +102,22 @@ func (h *rowHeap) Pop() any {
 	return r
 }
 
-// Gather collects the rows with the smallest keys beyond a wheel's horizon, a bounded number of them.
+// Gather collects a bounded number of rows with the smallest keys beyond a wheel's horizon.
 type Gather struct {
 	limit   int
-	horizon Key // nothing beyond it is wanted
+	horizon Key // upper bound of the wanted keys
 	rows    lastHeap
 }
 
-// NewGather returns a gathering of at most limit rows up to a horizon.
+// NewGather returns a Gather for at most limit rows up to a horizon.
 func NewGather(limit int, horizon Key) *Gather {
 	return &Gather{limit: max(limit, 1), horizon: horizon}
 }
 
-// Wants says whether a row, or one with a greater key, may be among the first.
+// Wants reports whether a row may still be among the smallest.
 func (g *Gather) Wants(r *Row) bool { return r.Key().Compare(g.horizon) <= 0 }
 
-// Add takes a row if it is among the first, and says whether rows with greater keys may still be wanted.
+// Add keeps a row if it is among the smallest, and reports whether rows with higher keys may still be wanted.
 func (g *Gather) Add(r *Row) bool {
 	if r.Key().Compare(g.horizon) > 0 {
 		return false
@@ -129,10 +130,10 @@ func (g *Gather) Add(r *Row) bool {
 	return true
 }
 
-// Done returns the rows, in no order, and the key up to which they are all there are.
+// Done returns the rows, unsorted, and the key up to which they are complete.
 func (g *Gather) Done() ([]Row, Key) { return g.rows, g.horizon }
 
-// lastHeap has the greatest key first.
+// lastHeap is a max-heap of rows.
 type lastHeap []Row
 
 func (h lastHeap) Len() int           { return len(h) }
