@@ -13,50 +13,56 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Acquisition asks for records of a queue for a member of a group. The member has them for a while; unless it settles them by then (Settle), others
-// may get them. What members were lent and have not settled is state of the queue's shard.
+// Acquisition is a request to lease records of a queue to a group member. Unless the member acknowledges them
+// (Acknowledge) before the lease expires, other members can acquire them. Unacknowledged leases are part of the state
+// of the queue's shard.
 type Acquisition struct {
 	Group string
 	Queue message.Queue
-	// Begin is where the group begins if it was lent nothing of the queue before.
+	// Begin is the group's start offset if it has never acquired records of the queue.
 	Begin message.Offset
-	// Holder is who settles the records. Each acquisition has another one, which is not 0.
+	// Holder identifies the lease holder in acknowledgements. It is nonzero and unique per acquisition.
 	Holder uint64
-	// Member is the holder's name for operators; see Store.LeaseHolders.
+	// Member is the holder's name as shown to operators; see Store.LeaseHolders.
 	Member string
 	For    time.Duration
-	// Attempt, if it is not 0, names the acquisition. If one in order, or else the latest one of the queue, is made again by its name, it returns the
-	// same records, since its answer may have been lost.
+	// Attempt, if nonzero, identifies the acquisition. A retry with the same Attempt returns the same records, because
+	// the response may have been lost. This holds for any ordered acquisition, and otherwise only for the queue's
+	// latest one.
 	Attempt uint64
-	// Ordered lends nothing while others have records of the queue, and otherwise those that come next.
+	// Ordered acquires the next records in offset order, and none while other members hold records of the queue.
 	Ordered bool
-	// ByMessageGroup, with Ordered, holds back only the records whose message group others have, and lends those behind them.
+	// ByMessageGroup, with Ordered, blocks only records whose message group is in flight; later records can be
+	// acquired.
 	ByMessageGroup bool
-	// Records is how many are wanted at most. With Whole there may be more: the rest of a batch of which some are wanted.
+	// Records is the maximum number of records. With Whole, the limit may be exceeded to complete a batch.
 	Records int
 	Whole   bool
-	// Times is how often a record may be lent, at least once. Then it is among Acquired.Spent or, with Drop, settled.
+	// MaxDeliveries is the delivery limit, at least 1. A record that reaches it is reported in Acquired.Exhausted or,
+	// with Drop, acknowledged.
 	Times int
 	Drop  bool
-	// Limit is how many records the group may have or wait for in the queue.
+	// Limit is the maximum number of the group's in-flight or waiting records in the queue.
 	Limit int
-	// Uncommitted lends all records, whatever becomes of their transactions.
+	// Uncommitted acquires all records, regardless of the outcome of their transactions.
 	Uncommitted bool
-	// Batches says that Take needs Found.Batch.
+	// Batches indicates that Take needs Found.Batch.
 	Batches bool
-	// Want is that of ReadOptions.
+	// Want is the tag filter; see ReadOptions.Want.
 	Want func(tagHash int64, known bool) bool
-	// Take is shown each record that may be lent, in order of offsets, with how often it was lent before; it is valid until Take returns. Whether it is
-	// lent says Acquired. What is passed over the group does not get any more.
+	// Take is called for each available record, in offset order, with its previous delivery count. The arguments are
+	// valid until Take returns. Acquired reports which records were actually leased. Skipped records are never
+	// delivered to the group again.
 	Take func(f *Found, r *message.Record, attributes *message.Attributes, at message.Offset, times int) Choice
-	// Try returns ErrBusy rather than to wait for another acquisition of the group in this queue.
+	// Try returns ErrBusy instead of waiting for another acquisition of the group in this queue.
 	Try bool
 }
 
-// orderedWindow bounds the records of a queue that are out or wait for their message group. Each acquisition in order looks through them all.
+// orderedWindow limits a queue's records that are in flight or waiting for their message group. Every ordered
+// acquisition scans all of them.
 const orderedWindow = 4096
 
-// limit is how many leases the group may have in the queue.
+// limit returns the maximum number of leases of the group in the queue.
 func (a *Acquisition) limit() int {
 	if a.ByMessageGroup {
 		return min(a.Limit, orderedWindow)
@@ -64,50 +70,52 @@ func (a *Acquisition) limit() int {
 	return a.Limit
 }
 
-// waitsForAll says that an acquisition in order can get no record while these keys are held.
+// waitsForAll reports whether the held keys block every record for an ordered acquisition.
 func (a *Acquisition) waitsForAll(held *state.Held) bool {
 	return held.All() || held.Any() && !a.ByMessageGroup
 }
 
-// Choice says what becomes of a record that may be lent.
+// Choice is the caller's decision about an available record.
 type Choice uint8
 
-// What may become of it.
+// Values of Choice.
 const (
-	Take     Choice = iota // it is wanted
-	PassOver               // it is not
-	Full                   // there is no room for it, nor for others
+	Take     Choice = iota // acquire the record
+	PassOver               // skip the record
+	Full                   // the response is full: stop
 )
 
-// Acquired is the outcome of an Acquisition.
+// Acquired is the result of an Acquisition.
 type Acquired struct {
-	Records []state.LentRecord // that the member has now
-	Until   int64              // when they come back, by Store.Now
-	// Settled is how far the group has settled all: its committed offset in the queue.
+	Records []state.LentRecord // leased to the member
+	Until   int64              // lease expiry, by Store.Now
+	// Acknowledged is the offset below which all records are acknowledged: the group's committed offset in the queue.
 	Settled message.Offset
-	// Spent were lent as often as may be, or were rejected. They are to be moved away (MoveLent), or settled.
+	// Exhausted lists records that reached the delivery limit or were rejected. The caller must move (MoveLeased) or
+	// acknowledge them.
 	Spent []SpentRecord
-	// Left is about how many records there are behind those that were looked at.
+	// Left is the approximate number of records after those that were scanned.
 	Left int64
 }
 
-// SpentRecord is one that nobody is to get again.
+// ExhaustedRecord is a record that must not be delivered again.
 type SpentRecord struct {
 	Offset   message.Offset
-	Times    int // it was lent
+	Times    int // deliveries so far
 	Rejected bool
 }
 
-// Acquiring is an acquisition on its way. No other one of the group in the queue begins before Wait has returned.
+// PendingAcquisition is an acquisition in progress. No other acquisition of the group in the queue starts until Wait
+// has returned.
 type Acquiring struct {
-	ticket  *raftlog.Ticket // nil: there is nothing to be lent
+	ticket  *raftlog.Ticket // nil if there is nothing to acquire
 	out     Acquired
 	release func()
 	store   *Store
 	name    holderName
 }
 
-// Acquire begins to lend records. Errors: ErrBusy, those of Read, and ctx's; Wait has those of the log.
+// Acquire starts an acquisition. Errors: ErrBusy, the errors of Read, and ctx's error; Wait returns the log's errors.
 func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*Acquiring, error) {
 	release, err := s.acquiring.enter(ctx, state.OffsetKey{Group: a.Group, Queue: a.Queue}, a.Try)
 	if err != nil {
@@ -119,7 +127,7 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*Acquiring, error)
 	}}
 	if err := g.gather(); err != nil {
 		release()
-		return nil, fmt.Errorf("lend records of queue %s: %w", a.Queue, err)
+		return nil, fmt.Errorf("acquire records of queue %s: %w", a.Queue, err)
 	}
 	if g.cmd.To == g.cmd.From && len(g.cmd.Again) == 0 && len(g.cmd.Gone) == 0 {
 		release()
@@ -129,10 +137,11 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*Acquiring, error)
 	return &Acquiring{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: s, name: name}, nil
 }
 
-// Proposed says that there is something to be lent, or passed over. Else Wait returns at once.
+// Proposed reports whether any records are to be acquired or skipped. If not, Wait returns immediately.
 func (p *Acquiring) Proposed() bool { return p.ticket != nil }
 
-// Wait returns the outcome. It must be called. If ctx ends first, the records may be lent, and come back in time.
+// Wait returns the result and must be called. If ctx is done first, the records may still be leased until the leases
+// expire.
 func (p *Acquiring) Wait(ctx context.Context) (Acquired, error) {
 	if p.ticket == nil {
 		return p.out, nil
@@ -144,7 +153,7 @@ func (p *Acquiring) Wait(ctx context.Context) (Acquired, error) {
 	}
 	lent, ok := answer.(*state.Acquired)
 	if !ok {
-		return Acquired{}, fmt.Errorf("result %T: %w", answer, ErrFailed)
+		return Acquired{}, fmt.Errorf("unexpected result type %T: %w", answer, ErrFailed)
 	}
 	p.out.Records, p.out.Until, p.out.Settled = lent.Records, lent.Until, lent.Settled
 	if p.name.records = lent.Records; len(lent.Records) > 0 {
@@ -153,25 +162,25 @@ func (p *Acquiring) Wait(ctx context.Context) (Acquired, error) {
 	return p.out, nil
 }
 
-// gathering finds the records for an acquisition.
+// collector selects the records for an acquisition.
 type gathering struct {
 	*Acquisition
 	store *Store
 	ctx   context.Context
 	cmd   state.Acquire
 	out   Acquired
-	held  state.Held // nothing, unless it is in order
+	held  state.Held // empty unless the acquisition is ordered
 	taken int
 	full  bool
 }
 
-// Bounds of what one acquisition reads: at a time, and in all if nothing of it is wanted.
+// Read limits of one acquisition: per read, and in total if no record matches.
 const (
 	acquireStepBytes = 128 << 10
 	acquireScanBytes = 4 << 20
 )
 
-// lentBefore is a record that was lent and may be lent again.
+// redelivery is a previously delivered record that is available again.
 type lentBefore struct {
 	at       message.Offset
 	times    int
@@ -195,7 +204,8 @@ func (g *gathering) gather() error {
 	return g.goOn()
 }
 
-// lentBefore lists what may be lent again, and says whether there may be more than that. It sets the first offset that was never lent.
+// redeliveries lists the records that are available again, and reports whether new records may be acquired too. It also
+// sets the first offset that was never delivered.
 func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
 	m := g.store.machine
 	m.mu.RLock()
@@ -213,7 +223,7 @@ func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
 	if g.Attempt != 0 && (g.Ordered || g.Attempt == q.Attempt) {
 		for at, l := range leases.Of(q) {
 			if l.LentBy(g.Attempt, now) {
-				again = append(again, lentBefore{at: at, times: int(l.Count) - 1}) // it is the same loan
+				again = append(again, lentBefore{at: at, times: int(l.Count) - 1}) // a retry is not a new delivery
 			}
 		}
 		if len(again) > 0 {
@@ -241,7 +251,7 @@ func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
 	return again, leases.Count(q) < g.Limit
 }
 
-// look reads a record that was lent before.
+// readAgain reads a previously delivered record.
 func (g *gathering) look(l lentBefore) error {
 	got, err := g.store.Read(g.Queue, l.at, ReadOptions{MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: 1, Records: !g.Batches, Isolation: g.isolation()})
 	defer got.Release()
@@ -274,7 +284,7 @@ func (g *gathering) look(l lentBefore) error {
 			return err
 		}
 	}
-	if !found { // compaction or retention has taken it, or nobody can decode it
+	if !found { // removed by compaction or retention, or undecodable
 		g.cmd.Gone = state.AppendOffset(g.cmd.Gone, l.at)
 	}
 	return nil
@@ -293,7 +303,7 @@ func (g *gathering) took() {
 	g.full = g.taken >= state.MaxAcquired || g.taken >= g.Records && !g.Whole
 }
 
-// isolation is what is read.
+// isolation returns the isolation level for reads.
 func (a *Acquisition) isolation() Isolation {
 	if a.Uncommitted {
 		return ReadUncommitted
@@ -301,7 +311,7 @@ func (a *Acquisition) isolation() Isolation {
 	return ReadMessages
 }
 
-// goOn reads behind what was lent.
+// readNew reads records that were never delivered.
 func (g *gathering) goOn() error {
 	b, err := g.store.Bounds(g.Queue)
 	if err != nil {
@@ -337,7 +347,7 @@ func (g *gathering) goOn() error {
 	return nil
 }
 
-// takeNew takes what is wanted of some batches, and returns where to go on.
+// takeNew takes the matching records of some batches and returns the next offset to read.
 func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (next message.Offset, err error) {
 	next = got.Next
 	for i := range got.Batches {
@@ -400,7 +410,7 @@ func (g *gathering) addNew(at message.Offset, key state.NewKey) {
 	}
 }
 
-// leases is how many leases a group has in a queue.
+// leases returns the number of a group's leases in a queue.
 func (s *Store) leases(group string, queue message.Queue) int {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()

@@ -14,7 +14,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// library lends records of a queue to members of groups, on three replicas. Beside it stands what each record has been through.
+// leaseModel leases records of a queue to group members on three replicas, and tracks the expected state of each
+// record.
 type library struct {
 	t      *testing.T
 	rng    *rand.Rand
@@ -22,37 +23,38 @@ type library struct {
 	disks  map[raftlog.ReplicaID]*vfs.Fault
 	clock  *skipClock
 	queue  message.Queue
-	dead   message.Queue // gets what nobody settles
+	dead   message.Queue // dead-letter queue
 	end    message.Offset
 	keys   map[message.Offset]string // message groups
 	groups []*readers
 	holder uint64
-	wrong  []string // what must not have happened
+	wrong  []string // violations found
 	counts struct{ again, late, dead, repeated, overtook int }
 }
 
-// readers are a group, and how its records are.
+// modelGroup is a group and the expected state of its records.
 type readers struct {
 	name    string
 	ordered bool
-	byGroup bool // in order of message groups
+	byGroup bool // ordered per message group
 	records map[message.Offset]*lentRecord
 	moved   int
 }
 
-// lentRecord is what the model knows of a record that was lent.
+// modelLease is the expected state of a leased record.
 type lentRecord struct {
-	holder  uint64 // 0: nobody
+	holder  uint64 // 0 if not held
 	times   int
 	settled bool
-	spent   bool  // it was rejected
-	until   int64 // nobody else may have it before that log time
+	spent   bool  // rejected
+	until   int64 // lease expiry, log time
 }
 
-const maxTimes = 4 // that a record is lent
+const maxTimes = 4 // delivery limit
 
-// TestLeaseModel runs random histories of consumers that acknowledge, fail, hang and need longer, of clocks that jump, restarts, power losses and leaders.
-// A record that was settled must not come again, nor one that somebody has; one whose time is over must, with a true count, until it is a dead letter.
+// TestLeaseModel runs random histories of consumers that acknowledge, fail, hang and extend leases, with clock jumps,
+// restarts, power losses and leader changes. An acknowledged or held record must not be redelivered. An expired one
+// must be, with the correct delivery count, until it becomes a dead letter.
 func TestLeaseModel(t *testing.T) {
 	var again, late, dead, repeated, overtook int
 	for seed := range uint64(10) {
@@ -76,7 +78,7 @@ func TestLeaseModel(t *testing.T) {
 	}
 }
 
-// TestLeaseModelNotices takes away what keeps the promises.
+// TestLeaseModelDetectsFaults injects faults and expects the model to detect each one.
 func TestLeaseModelNotices(t *testing.T) {
 	for name, breaks := range map[string]InjectedFaults{
 		"lent twice": {LendTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true}, "dropped": {DropLapsed: true},
@@ -150,7 +152,7 @@ func (l *library) step() {
 	}
 }
 
-// lead has the leader do something, and the next one if it has lost the lead.
+// lead runs do on the leader, and retries on the next leader if leadership changes.
 func (l *library) lead(do func(*Store) error) {
 	l.t.Helper()
 	for {
@@ -164,13 +166,13 @@ func (l *library) lead(do func(*Store) error) {
 	}
 }
 
-// pass has the clocks jump, and waits until the log's time has followed.
+// pass advances the clocks and waits until the log time has followed.
 func (l *library) pass(d time.Duration) {
 	l.clock.step(d)
-	<-time.After(5 * time.Second) // of the bubble's time
+	<-time.After(5 * time.Second) // virtual time
 }
 
-// write stores a record of one of six message groups, or now and then of none.
+// write stores a record in one of six message groups, or occasionally in none.
 func (l *library) write() {
 	key := ""
 	if l.rng.IntN(40) > 0 {
@@ -186,7 +188,7 @@ func (l *library) writeOf(messageGroup string) {
 	}
 	l.lead(func(s *Store) error {
 		at, err := s.Append(Append{Queue: l.queue, Batch: message.Build([]message.Record{r}, message.BuildOptions{})}).Wait(context.Background())
-		for ; err == nil && l.end <= at.BaseOffset; l.end++ { // a try that failed may have stored it, too
+		for ; err == nil && l.end <= at.BaseOffset; l.end++ { // a failed attempt may also have stored it
 			l.keys[l.end] = messageGroup
 		}
 		return err
@@ -197,7 +199,7 @@ func (l *library) report(format string, args ...any) {
 	l.wrong = append(l.wrong, fmt.Sprintf(format, args...))
 }
 
-// acquire lends a member some records, and sometimes again because it has lost the answer.
+// acquire acquires records for a member, and sometimes retries as if the response was lost.
 func (l *library) acquire(g *readers, n int) (got int) {
 	l.holder++
 	a := Acquisition{Group: g.name, Queue: l.queue, Holder: l.holder, For: time.Duration(1+l.rng.IntN(30)) * time.Second, Ordered: g.ordered, Records: n, Times: maxTimes,
@@ -255,7 +257,8 @@ func (l *library) acquireOnce(g *readers, a *Acquisition) (got Acquired) {
 	return got
 }
 
-// inOrder wants all records before one to be settled, or to be lent with it. Those of another message group need not, where the group says so.
+// inOrder checks that all earlier records are acknowledged or leased to the same holder. Records of other message
+// groups are exempt if the group is ordered per message group.
 func (l *library) inOrder(g *readers, at message.Offset, holder uint64) {
 	overtakes := false
 	for before := range at {
@@ -273,7 +276,7 @@ func (l *library) inOrder(g *readers, at message.Offset, holder uint64) {
 	}
 }
 
-// bury makes a record that was lent too often a dead letter.
+// deadLetter moves an exhausted record to the dead-letter queue.
 func (l *library) bury(g *readers, s SpentRecord) {
 	r := g.records[s.Offset]
 	if r == nil || r.settled || r.times < maxTimes && !r.spent {
@@ -289,7 +292,7 @@ func (l *library) bury(g *readers, s SpentRecord) {
 	l.counts.dead++
 }
 
-// settle has somebody say what became of a record, be it his or not.
+// acknowledge sends an acknowledgement for a record, from its holder or from another member.
 func (l *library) settle(g *readers) {
 	if len(g.records) == 0 {
 		return
@@ -297,7 +300,7 @@ func (l *library) settle(g *readers) {
 	at := message.Offset(l.rng.IntN(len(g.records)))
 	r := g.records[at]
 	if r == nil {
-		return // the group has passed nothing over
+		return // the group has skipped no records
 	}
 	item := Settlement{Offset: at, Holder: r.holder, Do: Accept}
 	if l.rng.IntN(10) == 0 {
@@ -346,7 +349,7 @@ func (l *library) settle(g *readers) {
 	}
 }
 
-// restart stops a replica, or has its machine lose power.
+// restart stops a replica, cleanly or by power loss, and reopens it.
 func (l *library) restart() {
 	id := raftlog.ReplicaID(1 + l.rng.IntN(3))
 	l.net.mu.Lock()
@@ -355,7 +358,7 @@ func (l *library) restart() {
 	l.net.mu.Unlock()
 	if l.rng.IntN(2) == 0 {
 		l.disks[id].Crash()
-		_ = s.Close() // its disk is gone
+		_ = s.Close() // the disk has failed
 		l.disks[id] = l.disks[id].Reboot(vfs.RandomLoss(l.rng.Uint64()))
 	} else if err := s.Close(); err != nil {
 		l.t.Fatal(err)
@@ -363,7 +366,7 @@ func (l *library) restart() {
 	l.net.openOn(l.t, l.disks[id], id, []raftlog.ReplicaID{1, 2, 3})
 }
 
-// finish lets the time of all be over, until each record is settled or a dead letter.
+// finish expires all leases until every record is acknowledged or dead-lettered.
 func (l *library) finish() {
 	for _, g := range l.groups {
 		for idle := 0; idle < 2 && len(l.wrong) == 0; {

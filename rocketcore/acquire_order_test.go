@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// fifoGroup acquires in order of message groups, and remembers who has what.
+// fifoGroup acquires in message group order and tracks the holder of each record.
 type fifoGroup struct {
 	*library
 	store   *Store
@@ -36,7 +36,7 @@ func (g *fifoGroup) asks(records int, attempt uint64) *Acquisition {
 	}
 }
 
-// gets wants these records for the first time.
+// expect acquires records and checks that these offsets are delivered for the first time.
 func (g *fifoGroup) gets(a *Acquisition, want ...message.Offset) {
 	g.t.Helper()
 	acquiring, err := g.store.Acquire(g.t.Context(), a)
@@ -64,7 +64,7 @@ func (g *fifoGroup) accepts(offsets ...message.Offset) {
 	}
 }
 
-// wakes says how long a member that has found nothing waits if this happens.
+// waitTime returns how long a member that acquired nothing waits after happens runs.
 func (g *fifoGroup) wakes(happens func()) time.Duration {
 	w, began := NewLeaseWaiter(), time.Now()
 	defer w.Stop()

@@ -16,36 +16,37 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Append is one batch to be stored.
+// Append is a request to store one batch.
 type Append struct {
 	Queue message.Queue
-	// Batch passed message.CheckBatch. It and Attributes belong to the store for good, or see Memory: a large one is written to disk
-	// from here, and then kept for readers.
+	// Batch has passed message.CheckBatch. The store takes ownership of Batch and Attributes (but see Memory): a large
+	// batch is written to disk without a copy and then cached for readers.
 	Batch message.Batch
-	// Attributes are those of RocketMQ, as message.EncodeAttributes writes them, or nil.
+	// Attributes holds the RocketMQ attributes, encoded by message.EncodeAttributes, or nil.
 	Attributes []byte
-	// TagHash is message.TagHash of the records' one tag, if HasTagHash says that they all have it; otherwise a reader that
-	// filters by tag has to look inside.
+	// TagHash is the message.TagHash of the tag that all records share, if HasTagHash is set. Otherwise a reader that
+	// filters by tag must decode the batch.
 	TagHash    int64
 	HasTagHash bool
-	// Keyless says that no record has a key by which it can be found (message.Batch.EachKey), so that nobody looks for any.
+	// Keyless indicates that no record has an indexable key (message.Batch.EachKey), so key indexing skips the batch.
 	Keyless bool
-	// LogAppendTime gives the records the log's time instead of the producer's. The stored bytes stay as they came; flag, time
-	// and CRC are set when the batch is read.
+	// LogAppendTime replaces the producer's timestamps with the log time. The stored bytes are unchanged; the flag,
+	// timestamp and CRC are set when the batch is read.
 	LogAppendTime bool
-	// Due, if it is not 0, is when the records become visible in their queue, in ms since 1970 by the shard's clock (Store.Now). One
-	// that has passed means at once.
+	// Due, if nonzero, is the time at which the records become visible in their queue, in Unix milliseconds on the
+	// shard's clock (Store.Now). A time in the past means immediately.
 	Due int64
-	// Mark is a number that Store.Delayed finds the batch by while it waits.
+	// IDHash is a number by which Store.Delayed finds the batch while it is delayed.
 	Mark uint32
-	// Once, if it is not nil, lets the append happen once.
+	// Idempotency, if not nil, deduplicates the append by key.
 	Once *Once
-	// Verified lets a batch begin its producer's transaction in the queue; see Store.InTransaction.
+	// Verified allows the batch to begin its producer's transaction in the queue; see Store.InTransaction.
 	Verified Verification
-	// Memory is where Batch, Attributes and the Parts' lie, if it is used again. The store holds it as long as it needs them.
+	// Memory is the pooled block, if any, that holds the batches and attributes. The store retains it as long as it
+	// needs them.
 	Memory *memory.Block
-	// Parts, instead of Batch and what is said of it, are several batches of one producer, whose sequences follow each other,
-	// with due times of their own. They are stored together or not at all.
+	// Parts replaces Batch and its related fields with several batches of one producer, with consecutive sequence
+	// numbers and individual due times. They are stored atomically.
 	Parts []Part
 }
 
@@ -59,15 +60,15 @@ type Part struct {
 	Mark       uint32
 }
 
-// Appended says where a batch was stored.
+// Appended is the result of an append: where the batch was stored.
 type Appended = state.Appended
 
-// Pending is an append on its way.
+// Pending is an append in progress.
 type Pending struct {
 	ticket *raftlog.Ticket
 	queue  message.Queue
-	err    error // it never got on its way
-	// times are told how long it took, by the first Wait that learns it.
+	err    error // set if the append was never proposed
+	// times receives the append's latency from the first Wait that sees the result.
 	times atomic.Pointer[appendTimes]
 }
 
@@ -77,13 +78,13 @@ func (s *Store) pending(t *raftlog.Ticket, q message.Queue) *Pending {
 	return p
 }
 
-// Append hands a batch to the log. The order of calls is the order in each queue. It returns at once, unless more is on its way
-// than Options.Log.ProposalBytes: then it holds the caller up, for Options.AppendWait at most, so that a connection that
-// calls it stops reading its socket.
+// Append proposes a batch to the log. Each queue stores batches in call order. Append returns immediately unless more
+// than Options.Log.ProposalBytes are in flight. In that case it blocks for at most Options.AppendWait, so that the
+// calling connection stops reading its socket.
 //
-// Every error comes out of the Pending: ErrUnknownQueue, ErrInvalidBatch, ErrTooLarge, ErrOutOfOrderSequence,
-// ErrInvalidProducerEpoch, ErrNoTransaction, ErrOpenTransaction, ErrTooManyTransactions, ErrDelayTooLong, ErrDiskFull, ErrBusy, ErrNotLeader, ErrClosed, ErrUnknownOutcome. After all but the last, nothing
-// is stored.
+// The Pending reports all errors: ErrUnknownQueue, ErrInvalidBatch, ErrTooLarge, ErrOutOfOrderSequence,
+// ErrInvalidProducerEpoch, ErrNoTransaction, ErrOpenTransaction, ErrTooManyTransactions, ErrDelayTooLong, ErrDiskFull,
+// ErrBusy, ErrNotLeader, ErrClosed, ErrUnknownOutcome. Every error except the last means that nothing was stored.
 func (s *Store) Append(a Append) *Pending {
 	if a.Parts != nil || a.Due != 0 {
 		return s.schedule(&a)
@@ -107,12 +108,12 @@ func (s *Store) Append(a Append) *Pending {
 	return s.submit(c, a.Queue, part[:])
 }
 
-// laneOf is never 0. Queues that share a lane lose nothing but their place side by side.
+// laneOf returns the queue's lane, which is never 0. A collision only costs the queues their locality in the log.
 func laneOf(q message.Queue) uint64 {
 	return 1<<63 | uint64(binary.LittleEndian.Uint32(q.Topic[:]))<<32 | uint64(uint32(q.Number))
 }
 
-// schedule hands batches with due times to the log.
+// schedule proposes batches with due times to the log.
 func (s *Store) schedule(a *Append) *Pending {
 	parts := a.Parts
 	if parts == nil {
@@ -133,23 +134,23 @@ func (s *Store) schedule(a *Append) *Pending {
 	return s.submit(c, a.Queue, parts)
 }
 
-// appendOnce hands a command to the log that is void if it was done before. The batches are copied.
+// appendOnce proposes a command that has no effect if its idempotency key exists. The batches are copied.
 func (s *Store) appendOnce(a *Append, cmd state.Command) *Pending {
 	return s.pending(s.propose(state.Propose(&state.Once{Key: a.Once.Key, Note: a.Once.Note, Inner: cmd})), a.Queue)
 }
 
-// command is what a batch of the append is in the log.
+// command returns the log command for one batch of the append.
 func (a *Append) command(p *Part) state.Append {
 	cmd := state.Append{Queue: a.Queue, LogAppendTime: a.LogAppendTime, Keyless: a.Keyless, Attributes: p.Attributes, Batch: p.Batch}
-	// What does not fit is left to those who look inside; Java's hash always fits.
+	// A hash that exceeds 32 bits is omitted, so readers decode the batch. Java's hash always fits.
 	if cmd.HasTag = p.HasTagHash && p.TagHash == int64(int32(p.TagHash)); cmd.HasTag {
 		cmd.Tag = int32(p.TagHash)
 	}
 	return cmd
 }
 
-// checkAppend checks what can be known before the log, and returns the number of records. Size is what the command has besides
-// the appends.
+// checkAppend runs the checks that are possible before proposing, and returns the number of records. size is the
+// command's overhead in addition to the appends.
 func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err error) {
 	size += a.Once.bytes()
 	for i := range parts {
@@ -163,7 +164,7 @@ func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err
 		return 0, fmt.Errorf("%d batches with %d records: %w", len(parts), records, ErrInvalidBatch)
 	}
 	if size > s.options.Log.CommandBytes {
-		return 0, fmt.Errorf("%d bytes, at most %d: %w", size, s.options.Log.CommandBytes, ErrTooLarge)
+		return 0, fmt.Errorf("append of %d bytes exceeds the limit of %d: %w", size, s.options.Log.CommandBytes, ErrTooLarge)
 	}
 	if err := s.admit(a.Queue, parts, size); err != nil {
 		return records, err
@@ -174,19 +175,19 @@ func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err
 func (s *Store) checkPart(p *Part) error {
 	b := p.Batch
 	if len(b) < message.BatchHeaderBytes || len(b) > math.MaxInt32 || int(b.Length())+12 != len(b) {
-		return fmt.Errorf("%d bytes are no whole batch: %w", len(b), ErrInvalidBatch)
+		return fmt.Errorf("%d bytes are not a complete batch: %w", len(b), ErrInvalidBatch)
 	}
 	if n := b.Count(); n <= 0 || n > message.MaxOrdinal || int(b.LastOffsetDelta()) != n-1 {
 		return fmt.Errorf("%d records, last offset delta %d: %w", n, b.LastOffsetDelta(), ErrInvalidBatch)
 	}
 	if b.IsControl() {
-		return fmt.Errorf("only the end of a transaction makes a control batch: %w", ErrInvalidBatch)
+		return fmt.Errorf("control batches cannot be appended directly: %w", ErrInvalidBatch)
 	}
 	if b.IsTransactional() && (b.ProducerID() < 0 || p.Due != 0) {
-		return fmt.Errorf("a transaction's batch without a producer, or with a due time: %w", ErrInvalidBatch)
+		return fmt.Errorf("transactional batch has no producer ID or has a due time: %w", ErrInvalidBatch)
 	}
 	if b.ProducerID() >= 0 && (b.BaseSequence() < 0 || b.ProducerEpoch() < 0) {
-		return fmt.Errorf("producer %d sends no sequence: %w", b.ProducerID(), ErrInvalidBatch)
+		return fmt.Errorf("batch of producer %d has no sequence number or epoch: %w", b.ProducerID(), ErrInvalidBatch)
 	}
 	if p.Due != 0 {
 		return s.checkDue(p.Due)
@@ -194,10 +195,10 @@ func (s *Store) checkPart(p *Part) error {
 	return nil
 }
 
-// checkDue holds due times against the limit of delays.
+// checkDue checks a due time against the maximum delay.
 func (s *Store) checkDue(due int64) error {
 	limit, now := s.limits.Load().MaxDelay, s.Now()
-	// A second is allowed for between the caller's look at the clock and this one.
+	// Allow one second between the caller's clock reading and this one.
 	if due <= now+(limit+time.Second).Milliseconds() {
 		return nil
 	}
@@ -205,7 +206,7 @@ func (s *Store) checkDue(due int64) error {
 	return &DelayError{Delay: (time.Duration(ahead) * time.Millisecond).Round(time.Second), Limit: limit}
 }
 
-// propose hands a command to the log, and waits for room in it if need be.
+// propose proposes a command to the log, waiting for capacity if necessary.
 func (s *Store) propose(c raftlog.Command) *raftlog.Ticket {
 	t, _ := s.proposeIf(c, func() error { return nil })
 	return t
@@ -249,7 +250,7 @@ func isFull(t *raftlog.Ticket) bool {
 	}
 }
 
-// run proposes a command and waits for its answer.
+// run proposes a command and waits for its result.
 func (s *Store) run(ctx context.Context, c state.Command) (any, error) {
 	answer, err := s.propose(state.Propose(c)).Wait(ctx)
 	return answer, fromLog(err)
@@ -272,7 +273,8 @@ func (p *Pending) Then(f func(stored bool)) {
 	p.ticket.Then(f)
 }
 
-// Times tell where the time of a stored append went: until the log took it up, and from then on. They are known after Wait.
+// Times returns how long a stored append was queued, and how long the log then took to store it. It is valid after
+// Wait.
 func (p *Pending) Times() (queued, stored time.Duration) {
 	if p.ticket == nil {
 		return 0, 0
@@ -295,19 +297,20 @@ func (p *Pending) Wait(ctx context.Context) (Appended, error) {
 	}
 	at, ok := result.(*Appended)
 	if !ok {
-		return Appended{}, fmt.Errorf("append to queue %s: result %T: %w", p.queue, result, ErrFailed)
+		return Appended{}, fmt.Errorf("append to queue %s: unexpected result type %T: %w", p.queue, result, ErrFailed)
 	}
 	return *at, nil
 }
 
-// Once lets an append happen once: it is not stored, and answered as a duplicate, if a coordinator's record of the key
-// exists. What is stored makes the record, in the same step; a Change deletes it, after which the key is new again.
+// IdempotencyKey deduplicates an append: if a coordinator record with the key exists, the batch is not stored and is
+// reported as a duplicate. Storing the batch creates the record atomically. After a Change deletes the record, the key
+// can be used again.
 type Once struct {
 	Key  string // at most 1024 bytes
-	Note []byte // what else to remember, at most 1024 bytes
+	Note []byte // stored with the key, at most 1024 bytes
 }
 
-// bytes is what a once adds to the command; nil adds nothing.
+// bytes returns the size that the key adds to the command, or 0 for nil.
 func (o *Once) bytes() int {
 	if o == nil {
 		return 0
@@ -320,10 +323,10 @@ func (o *Once) check() error {
 	case o == nil:
 		return nil
 	case o.Key == "" || len(o.Key) > state.MaxOnceKey || len(o.Note) > state.MaxOnceNote:
-		return fmt.Errorf("a key of %d bytes with a note of %d: %w", len(o.Key), len(o.Note), ErrTooLarge)
+		return fmt.Errorf("idempotency key of %d bytes with a note of %d bytes: %w", len(o.Key), len(o.Note), ErrTooLarge)
 	}
 	return nil
 }
 
-// ReadOnce reads the record of an append that happened once: where it was stored, and the note.
+// ReadOnce decodes the record of an idempotency key: the location of the append, and the note.
 func ReadOnce(record []byte) (Appended, []byte, error) { return state.ReadOnce(record) }

@@ -43,7 +43,7 @@ func TestAppendRefusals(t *testing.T) {
 	}
 }
 
-// TestAppendSlowsItsCaller stops the disk and wants appends to wait for room, and to fail when there is none for too long.
+// TestAppendBackpressure stalls the disk and expects appends to wait for capacity, then fail after the timeout.
 func TestAppendSlowsItsCaller(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)

@@ -43,7 +43,7 @@ func BenchmarkApply(b *testing.B) {
 			results := make([]any, 64)
 			n := 0
 			for b.Loop() {
-				if n%(1<<18) == 0 { // a segment's worth
+				if n%(1<<18) == 0 { // about one segment
 					entry.Commands[0].Place.Segment++
 				}
 				segment := entry.Commands[0].Place.Segment
@@ -69,7 +69,7 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// benchStore is a store on the real disk, without fsync as a factor unless sync is set.
+// benchStore opens a store on the real disk, with fsync only if sync is set.
 func benchStore(b *testing.B, sync bool, queues int) (*Store, []message.Queue) {
 	b.Helper()
 	cfg := Config{
@@ -90,7 +90,7 @@ func benchStore(b *testing.B, sync bool, queues int) (*Store, []message.Queue) {
 	return s, keys
 }
 
-// BenchmarkAppend stores batches from many goroutines, each waiting for its answer.
+// BenchmarkAppend stores batches from many goroutines, each waiting for its result.
 func BenchmarkAppend(b *testing.B) {
 	for _, c := range []struct {
 		name             string
@@ -171,7 +171,8 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// BenchmarkReadPacks reads a queue that is kept for long, while the other queues' records in the log are gone, from the page cache.
+// BenchmarkReadPacks reads a queue with long retention from the page cache, after the other queues' records have
+// expired.
 func BenchmarkReadPacks(b *testing.B) {
 	cfg := Config{
 		FS: vfs.Disk{}, Dir: b.TempDir(), UID: testUID, Replica: 1, Bootstrap: []raftlog.ReplicaID{1}, Options: Options{RetentionInterval: -1},
@@ -253,7 +254,7 @@ func BenchmarkRestart(b *testing.B) {
 	}
 }
 
-// BenchmarkLease lends 32 records at a time and settles them, while members have so many others of the queue.
+// BenchmarkLease acquires and acknowledges 32 records at a time, with a varying number of other records in flight.
 func BenchmarkLease(b *testing.B) {
 	const each = 32
 	for _, out := range []int{each, 1_000_000} {
@@ -318,7 +319,7 @@ func BenchmarkLease(b *testing.B) {
 
 func heapInUse() uint64 {
 	runtime.GC()
-	runtime.GC() // what finalizers and pools held
+	runtime.GC() // frees memory held by finalizers and pools
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc

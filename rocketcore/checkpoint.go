@@ -8,19 +8,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// A checkpoint has the records of the state, and pieces of the index of segments that have no sidecar yet: those are this replica's own.
+// A checkpoint contains the state's records, and index pieces for the segments that have no sidecar yet. The pieces are
+// local to this replica.
 
-// recordPiece is the first byte of a piece's key; package state has the others.
+// recordPiece is the first byte of an index piece's key; package state defines the other prefixes.
 const recordPiece = 'i'
 
-// pieces are what published checkpoints have of a segment's index in memory, until its sidecar stands.
+// pieces tracks how much of a segment's in-memory index is in published checkpoints, until its sidecar exists.
 type pieces struct {
 	memory    *index.Memory
 	published uint64 // up to this entry
 	count     int    // numbered from 0
 }
 
-// frozen is the machine on its way to a checkpoint.
+// frozen is a snapshot of the state machine that is being checkpointed.
 type frozen struct {
 	m        *machine
 	state    *state.State
@@ -33,10 +34,10 @@ type frozenPieces struct {
 	sequence uint64
 	from     uint64
 	count    int
-	gone     bool // its sidecar stands: the pieces are to be deleted
+	gone     bool // the sidecar exists: delete the pieces
 }
 
-// Freeze takes the state as it is now. It costs as much as there are segments without a sidecar: one or two.
+// Freeze snapshots the current state. Its cost is proportional to the number of segments without a sidecar: one or two.
 func (m *machine) Freeze() raftlog.Frozen {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -67,7 +68,7 @@ func (f *frozen) Release(published bool) {
 	}
 }
 
-// Records emits what changed.
+// Records emits the changed records.
 func (f *frozen) Records(emit func(key, value []byte) error) error {
 	if err := f.state.Write(f.m.mu.RLocker(), emit); err != nil {
 		return err

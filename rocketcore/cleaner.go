@@ -12,21 +12,22 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// CleanerOptions bound what compaction takes of a node. A zero field means its default.
+// CleanerOptions limits the resources that compaction uses on a node. A zero field selects the default.
 type CleanerOptions struct {
-	// Threads is how many queues are compacted at a time (log.cleaner.threads). Default 1.
+	// Threads is the number of queues compacted concurrently (log.cleaner.threads). Default 1.
 	Threads int
-	// Memory bounds what is known of keys at a time, by all threads together (log.cleaner.dedupe.buffer.size). Default 8 MiB. What has no
-	// room there goes to a temporary file.
+	// Memory limits the key maps of all threads together (log.cleaner.dedupe.buffer.size). Default 8 MiB. Keys that do
+	// not fit spill to a temporary file.
 	Memory int64
-	// BytesPerSecond bounds what is read and written, by all threads together (log.cleaner.io.max.bytes.per.second). 0: no bound.
+	// BytesPerSecond limits the reads and writes of all threads together (log.cleaner.io.max.bytes.per.second). 0 means
+	// unlimited.
 	BytesPerSecond int64
-	// Backoff is the time between two looks for queues that are to be compacted (log.cleaner.backoff.ms). Default 15 s; negative: none but
-	// those that are asked for.
+	// Backoff is the interval between checks for queues to compact (log.cleaner.backoff.ms). Default 15 s. If negative,
+	// compaction runs only on request.
 	Backoff time.Duration
-	// IdleProcessors says how many processors had nothing to do since it was called last. Compaction takes what others leave, less a reserve:
-	// clients come first. While they leave nothing, a thread works a sixteenth of its time, twice as much with each minute that its queue
-	// takes. Nil: it takes what it gets.
+	// IdleProcessors returns the number of processors that were idle since its last call. Clients have priority:
+	// compaction uses the idle capacity, minus a reserve. Without idle capacity, a thread works a sixteenth of the
+	// time, doubling with each minute spent on its queue. If nil, compaction is not throttled by CPU.
 	IdleProcessors func() float64
 }
 
@@ -37,55 +38,55 @@ func (o CleanerOptions) withDefaults() CleanerOptions {
 	return o
 }
 
-// Cleaner is what the shards of a node share to compact their queues.
+// Cleaner holds the compaction resources that the shards of a node share.
 type Cleaner struct {
 	options atomic.Pointer[cleanerOptions]
 	threads *semaphore.Weighted
 	reserve float64 // see idleReserve
 
 	mu      sync.Mutex
-	paid    time.Time     // when all that was read and written is paid for, at the bound
+	paid    time.Time     // when the I/O so far is paid off at the rate limit
 	running int           // threads
 	debt    int64         // disk space that compaction has taken and not returned; see Store.mayContinue
-	looked  time.Time     // at the idle processors
+	looked  time.Time     // last call of IdleProcessors
 	worked  time.Duration // by all threads, since then
-	share   float64       // of its time in which a thread works
+	share   float64       // duty cycle of a thread
 }
 
 type cleanerOptions struct {
 	CleanerOptions
-	replaced chan struct{} // closed when there are others
+	replaced chan struct{} // closed when the options change
 }
 
-// allThreads is what the threads share; how many there may be can change.
+// allThreads is the semaphore's total weight. The threads divide it, because their number can change.
 const allThreads = 1 << 20
 
-// NewCleaner makes what the shards of a node are given as Config.Cleaner.
+// NewCleaner returns a Cleaner to pass to a node's shards as Config.Cleaner.
 func NewCleaner(o CleanerOptions) *Cleaner {
 	c := &Cleaner{threads: semaphore.NewWeighted(allThreads), share: leastShare, reserve: idleReserve(runtime.GOMAXPROCS(0))}
 	c.options.Store(&cleanerOptions{o.withDefaults(), make(chan struct{})})
 	return c
 }
 
-// Configure changes the options. Threads and Memory hold for what begins from now on.
+// Configure changes the options. Threads and Memory apply only to compactions that start afterwards.
 func (c *Cleaner) Configure(o CleanerOptions) {
 	before := c.options.Swap(&cleanerOptions{o.withDefaults(), make(chan struct{})})
 	close(before.replaced)
 }
 
-// cleanerThread is one of CleanerOptions.Threads at work.
+// cleanerThread is a running compaction thread; see CleanerOptions.Threads.
 type cleanerThread struct {
 	cleaner *Cleaner
-	memory  int64 // its part
+	memory  int64 // share of CleanerOptions.Memory
 	weight  int64
 	urgent  bool  // the disk is full: it does not yield the processors to clients
 	free    int64 // disk space at the last call of Store.mayContinue
 	began   time.Time
 	resumed time.Time
-	owed    time.Duration // rest that it did not take yet
+	owed    time.Duration // accumulated throttle time
 }
 
-// begin waits for a thread. Who gets it has to end it.
+// begin waits for a free thread. The caller must call end on it.
 func (c *Cleaner) begin(ctx context.Context) (*cleanerThread, error) {
 	o := c.options.Load()
 	t := &cleanerThread{cleaner: c, memory: o.Memory / int64(o.Threads), weight: int64(max(allThreads/o.Threads, 1))}
@@ -107,10 +108,10 @@ func (t *cleanerThread) end() {
 	t.cleaner.threads.Release(t.weight)
 }
 
-// burst is how much may be read or written before it is waited for: timers are not exact.
+// burst is the shortest throttle delay, because timers are not exact.
 const burst = 10 * time.Millisecond
 
-// pay takes note of bytes that were read or written, and waits if that was too much, or took too much of the processors' time.
+// pay accounts for bytes read or written, and sleeps if the I/O rate or the CPU share was exceeded.
 func (t *cleanerThread) pay(ctx context.Context, bytes int) error {
 	runtime.Gosched()
 	now := time.Now()
@@ -140,7 +141,7 @@ const (
 	leastShare = 1. / 16
 )
 
-// idleReserve is how many of the processors stay idle. Two of them may share a core: one that is busy slows the other down.
+// idleReserve returns the number of processors to keep idle. Two may share a core, so a busy one slows the other down.
 func idleReserve(processors int) float64 {
 	if processors == 1 {
 		return .25
@@ -148,7 +149,7 @@ func idleReserve(processors int) float64 {
 	return 1
 }
 
-// charge returns how long to wait for bytes to be paid for, and the share of its time in which a thread works.
+// charge accounts for bytes, and returns the throttle delay and the duty cycle of a thread.
 func (c *Cleaner) charge(now time.Time, worked time.Duration, bytes int) (wait time.Duration, share float64) {
 	o := c.options.Load()
 	c.mu.Lock()
@@ -165,9 +166,9 @@ func (c *Cleaner) charge(now time.Time, worked time.Duration, bytes int) (wait t
 	}
 	c.worked += worked
 	if passed := now.Sub(c.looked); passed >= lookAtIdle {
-		// Without compaction there would be that much idle time more.
+		// Count the time used by compaction itself as idle.
 		left := o.IdleProcessors() + c.worked.Seconds()/passed.Seconds()
-		if !c.looked.IsZero() { // else nobody knows since when
+		if !c.looked.IsZero() { // the first sample covers an unknown interval
 			c.share = max(min((left-c.reserve)/float64(c.running), 2*c.share, 1), leastShare)
 		}
 		c.looked, c.worked = now, 0

@@ -8,10 +8,11 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// While no processor is idle, a cleaner's thread rests, and less with every minute; when one is again, it goes on as before.
+// While no processor is idle, a cleaner thread is throttled, less with each minute. It speeds up again when a processor
+// is idle.
 func TestClientsComeFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		left, looked, worked := 0., time.Now(), time.Duration(0) // processors that others leave; since when the thread worked how long
+		left, looked, worked := 0., time.Now(), time.Duration(0) // idle processors; last sample time; work since then
 		c := NewCleaner(CleanerOptions{IdleProcessors: func() float64 {
 			own := worked.Seconds() / time.Since(looked).Seconds()
 			looked, worked = time.Now(), 0
@@ -21,13 +22,13 @@ func TestClientsComeFirst(t *testing.T) {
 		thread, err := c.begin(t.Context())
 		must.OK(t, err)
 		defer thread.end()
-		for _, step := range []struct{ left, least, most float64 }{ // share of its time in which the thread works
+		for _, step := range []struct{ left, least, most float64 }{ // expected duty cycle
 			{2, .95, 1}, {0, .06, .1}, {.3, .06, .08}, {0, .12, .14}, {0, .12, .14}, {.75, .45, .55}, {1, .7, .8}, {4, .95, 1}, {0, .25, .35},
 		} {
 			left = step.left
 			began, all := time.Now(), time.Duration(0)
 			for time.Since(began) < 20*time.Second {
-				time.Sleep(time.Millisecond) // it works
+				time.Sleep(time.Millisecond) // simulated work
 				worked, all = worked+time.Millisecond, all+time.Millisecond
 				must.OK(t, thread.pay(t.Context(), 1<<16))
 			}

@@ -22,7 +22,7 @@ import (
 type network struct {
 	mu     sync.Mutex
 	stores map[raftlog.ReplicaID]*Store
-	opened []*Store // ever
+	opened []*Store // every store ever opened
 	wires  sync.WaitGroup
 	change func(*Config) // may be nil
 }
@@ -45,7 +45,7 @@ func (p port) Send(to raftlog.ReplicaID, m raftlog.Message) {
 		s := p.net.stores[to]
 		p.net.mu.Unlock()
 		if s != nil {
-			_ = s.Log().Step(frame, where) // a closed log refuses it
+			_ = s.Log().Step(frame, where) // a closed log rejects the message
 		}
 	})
 }
@@ -60,7 +60,7 @@ func (p port) FetchFile(from raftlog.ReplicaID, file string, off int64, buf []by
 	return s.Log().ReadSnapshotFile(file, off, buf)
 }
 
-// newNetwork returns one without replicas; those that are opened are closed with the test.
+// newNetwork returns an empty network. Its replicas are closed when the test ends.
 func newNetwork(t *testing.T) *network {
 	n := &network{stores: map[raftlog.ReplicaID]*Store{}}
 	t.Cleanup(func() {
@@ -103,7 +103,7 @@ func (n *network) openOn(t *testing.T, disk vfs.FS, id raftlog.ReplicaID, bootst
 	return s
 }
 
-// leader waits for a store that leads.
+// leader waits until a store is the leader and returns it.
 func (n *network) leader(t *testing.T) *Store {
 	t.Helper()
 	for range 200 {
@@ -115,13 +115,13 @@ func (n *network) leader(t *testing.T) *Store {
 			}
 		}
 		n.mu.Unlock()
-		<-time.After(100 * time.Millisecond) // of the bubble's time
+		<-time.After(100 * time.Millisecond) // virtual time
 	}
 	t.Fatal("nobody leads")
 	return nil
 }
 
-// sameAs wants a store to have applied what the leader has, to have its hash, and to answer like it.
+// sameAs checks that a store has the leader's applied index and hash, and returns the same results.
 func (s *Store) sameAs(t *testing.T, leader *Store) {
 	t.Helper()
 	ctx := context.Background()
@@ -156,8 +156,8 @@ func (s *Store) sameAs(t *testing.T, leader *Store) {
 	}
 }
 
-// TestReplicasStartAgain restarts replicas behind checkpoints that lie in the middle of segments. What follows a checkpoint is
-// applied only when the leader has spoken: the index of a segment that is closed by then must wait for it.
+// TestReplicasRestart restarts replicas from checkpoints in the middle of segments. Entries after a checkpoint are
+// applied only once the leader is heard from, so the index of a closed segment must wait for them.
 func TestReplicasStartAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx := context.Background()
@@ -202,8 +202,8 @@ func TestReplicasStartAgain(t *testing.T) {
 	})
 }
 
-// TestReplicas runs a shard of three, loses a leader, trims the log's beginning away, and lets a new replica come from a
-// snapshot, which has to make the whole index by itself.
+// TestReplicas runs a shard of three replicas, loses a leader, trims the start of the log, and adds a replica from a
+// snapshot, which must rebuild the whole index.
 func TestReplicas(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx := context.Background()
@@ -221,7 +221,7 @@ func TestReplicas(t *testing.T) {
 				q := queues[i%len(queues)]
 				o := message.BuildOptions{Producer: &message.Producer{ID: int64(i % len(queues)), Sequence: sequence / 3}}
 				batch := message.Build([]message.Record{{Value: fmt.Appendf(nil, "%4000d", i)}}, o)
-				for range 1 + i%2 { // every other one twice
+				for range 1 + i%2 { // send every second batch twice
 					if _, err := s.Append(Append{Queue: q, Batch: slices.Clone(batch), LogAppendTime: i%5 == 0}).Wait(ctx); err != nil {
 						t.Fatal(err)
 					}

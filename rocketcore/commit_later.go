@@ -13,24 +13,24 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// deferredCommits gathers the commits of CommitLater. mu is not held while they are stored.
+// deferredCommits buffers the commits of CommitLater. mu is not held while they are stored.
 type deferredCommits struct {
 	mu      sync.Mutex
 	pending *coalescedCommits
 	full    notify.Signal
-	flush   chan struct{} // holds the token of who flushes: one at a time, so that an older value is never proposed behind a newer one
+	flush   chan struct{} // serializes flushes, so that an older value is never proposed after a newer one
 }
 
-// maxDeferredCommits is how many commits wait at most before they are stored early.
+// maxDeferredCommits is the number of buffered commits that triggers an early flush.
 const maxDeferredCommits = 16384
 
 func (l *deferredCommits) init() {
 	l.pending, l.full, l.flush = newCoalesced(maxDeferredCommits), notify.NewSignal(), make(chan struct{}, 1)
 }
 
-// CommitLater takes a committed offset that need not be answered: it is stored within Options.CommitInterval, if it changed, together
-// with others. FlushOffsets stores it at once. Not stored at all if leadership or the process is lost before, or if
-// CommitOffsets would refuse it.
+// CommitLater buffers an offset commit that needs no response. If the offset changed, it is stored within
+// Options.CommitInterval, batched with other commits; FlushOffsets stores it immediately. The commit is dropped if the
+// node loses leadership or crashes first, or if CommitOffsets would reject it.
 func (s *Store) CommitLater(group string, item CommittedOffset) {
 	if s.checkCommit(group, &item) != nil {
 		return
@@ -43,7 +43,8 @@ func (s *Store) CommitLater(group string, item CommittedOffset) {
 	}
 }
 
-// FlushOffsets stores what CommitLater holds. A flush that waits for the shard's leader holds up others until their ctx ends.
+// FlushOffsets stores the commits buffered by CommitLater. A flush that waits for the shard's leader blocks other
+// flushes until their ctx is done.
 func (s *Store) FlushOffsets(ctx context.Context) error {
 	select {
 	case s.deferred.flush <- struct{}{}:
@@ -59,8 +60,8 @@ func (s *Store) FlushOffsets(ctx context.Context) error {
 	return s.commit(ctx, commits)
 }
 
-// flushDeferred is the goroutine that stores what CommitLater holds, an interval after the first commit came, or at once when
-// there are many.
+// flushDeferred is the goroutine that stores buffered commits: one interval after the first commit, or immediately when
+// the buffer is full.
 func (s *Store) flushDeferred() {
 	timer := time.NewTimer(s.options.CommitInterval)
 	timer.Stop()
@@ -80,12 +81,12 @@ func (s *Store) flushDeferred() {
 		case <-timer.C:
 		}
 		if err := s.FlushOffsets(s.ctx); err != nil && s.ctx.Err() == nil {
-			s.logger.Warn("one-way commits were not stored", "err", err)
+			s.logger.Warn("cannot store one-way offset commits", "err", err)
 		}
 	}
 }
 
-// dropDeferred drops what CommitLater holds for queues whose committed offset is about to be stored: it is older.
+// dropDeferred drops the buffered commits of keys for which a newer offset is about to be stored.
 func (s *Store) dropDeferred(keys []state.OffsetKey) {
 	s.deferred.mu.Lock()
 	defer s.deferred.mu.Unlock()
@@ -94,20 +95,21 @@ func (s *Store) dropDeferred(keys []state.OffsetKey) {
 	}
 }
 
-// coalescedCommits gathers committed offsets that nobody waits for. RocketMQ clients commit every queue every few seconds, changed or not,
-// and again with each pull: of all these only the newest that changes something is worth storing. It is for one goroutine.
+// coalescedCommits merges one-way offset commits. RocketMQ clients commit every queue every few seconds, changed or
+// not, and again with each pull, so only the newest commit that changes the offset is worth storing. It is not safe for
+// concurrent use.
 type coalescedCommits struct {
 	limit   int
 	pending map[state.OffsetKey]state.Commit
 }
 
-// newCoalesced returns an empty one that wants to be emptied when it holds limit commits.
+// newCoalesced returns an empty buffer that is full at limit commits.
 func newCoalesced(limit int) *coalescedCommits {
 	return &coalescedCommits{limit: limit, pending: map[state.OffsetKey]state.Commit{}}
 }
 
-// put takes a commit in place of an earlier one for the same key, unless that would lower the offset without being marked as a
-// rewind, or void one that somebody else has made. It says whether it is time to take them.
+// put replaces the buffered commit for the same key, unless that would lower the offset without Rewind, or replace a
+// client's commit with one derived from leases. It reports whether the buffer is full.
 func (l *coalescedCommits) put(c state.Commit) bool {
 	k := state.OffsetKey{Group: c.Group, Queue: c.Queue}
 	if old, ok := l.pending[k]; ok {
@@ -120,13 +122,13 @@ func (l *coalescedCommits) put(c state.Commit) bool {
 	return len(l.pending) >= l.limit
 }
 
-// drop forgets a commit that waits.
+// drop removes a buffered commit.
 func (l *coalescedCommits) drop(k state.OffsetKey) { delete(l.pending, k) }
 
-// len is the number of commits that wait.
+// len returns the number of buffered commits.
 func (l *coalescedCommits) len() int { return len(l.pending) }
 
-// take returns, in order of groups and queues, the commits that would change what stored knows, and keeps none.
+// take empties the buffer and returns the commits that would change the stored offsets, sorted by group and queue.
 func (l *coalescedCommits) take(stored func(state.OffsetKey) (state.Offset, bool)) []state.Commit {
 	var out []state.Commit
 	for k, c := range l.pending {
@@ -142,7 +144,7 @@ func (l *coalescedCommits) take(stored func(state.OffsetKey) (state.Offset, bool
 	return out
 }
 
-// sameOffset says that a commit would change nothing but the time.
+// sameOffset reports whether a commit would change only the commit time.
 func sameOffset(c *state.Commit, old *state.Offset) bool {
 	return c.Offset == old.Offset && c.LeaderEpoch == old.LeaderEpoch && c.Metadata == old.Metadata && old.Expires == 0
 }

@@ -16,7 +16,7 @@ func TestCoalescedCommits(t *testing.T) {
 		return l.put(state.Commit{Group: group, Queue: q, Offset: o, Rewind: rewind})
 	}
 	put("g", a, 5, false) // unchanged
-	put("g", b, 4, false) // back, unasked
+	put("g", b, 4, false) // lower, without Rewind
 	if got := l.take(stored); len(got) != 0 {
 		t.Errorf("nothing changed, took %v", got)
 	}

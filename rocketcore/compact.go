@@ -20,21 +20,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// compaction is what a store knows of its compacted queues. Each replica compacts for itself: files and progress are no state of the shard.
+// compaction tracks a store's compacted queues. Each replica compacts independently: files and progress are not
+// replicated state.
 type compaction struct {
 	cleaner *Cleaner
 
-	round  sync.Mutex              // held during a round; guards the next
-	queues map[uint64]*uncompacted // by their numbers
+	round  sync.Mutex              // held during a round; guards queues
+	queues map[uint64]*uncompacted // by queue ID
 
 	now notify.Signal // starts a round
 
 	mu          sync.Mutex
 	running     bool
-	pausedUntil time.Time          // disk pressure starts no round before
-	failed      map[uint64]string  // why the last attempt failed, by the queue's number
-	backlog     map[uint64]Backlog // of compacted queues, by their numbers
-	looked      time.Time          // when it was looked for them, or the store opened
+	pausedUntil time.Time          // disk pressure starts no round before this time
+	failed      map[uint64]string  // error of the last attempt, by queue ID
+	backlog     map[uint64]Backlog // by queue ID
+	looked      time.Time          // time of the last check, or of Open
 }
 
 func (c *compaction) init(shared *Cleaner) {
@@ -44,17 +45,17 @@ func (c *compaction) init(shared *Cleaner) {
 	c.cleaner, c.failed, c.looked, c.now = shared, map[uint64]string{}, time.Now(), notify.NewSignal()
 }
 
-// uncompacted is what is known of a queue's part that was never compacted: the log has it. Segments are those that Kafka would have; the
-// last one is open.
+// uncompacted tracks the dirty part of a queue, which is still in the log. Its segments are virtual: they roll where
+// Kafka's would, and the last one is open.
 type uncompacted struct {
 	from    message.Offset
-	next    message.Offset // where it was looked at to
+	next    message.Offset // next offset to scan
 	first   int64          // log time of its first record
 	closed  message.Offset // where the open segment begins
 	begun   int64          // log time of the first record there
 	bytes   int64          // of the open segment
-	newest  message.Offset // where the last batch begins
-	scanned message.Offset // the last compaction knew the keys below it
+	newest  message.Offset // base offset of the last batch
+	scanned message.Offset // the last compaction read the keys below this offset
 }
 
 // take adds the next batch.
@@ -72,7 +73,7 @@ func (u *uncompacted) take(e *index.Entry, time int64, maxBytes, maxSpan int64) 
 	u.newest, u.next = message.Offset(e.Base), message.Offset(e.End())
 }
 
-// keepCompact is the goroutine that compacts.
+// keepCompact is the compaction goroutine.
 func (s *Store) keepCompact() {
 	for {
 		o := s.compaction.cleaner.options.Load()
@@ -92,8 +93,8 @@ func (s *Store) keepCompact() {
 	}
 }
 
-// Compact runs a round of compaction now: every queue whose policy asks for it is compacted, the one with the greatest part that never was
-// comes first. A round runs by itself every CleanerOptions.Backoff.
+// Compact runs a round of compaction immediately. It compacts every queue that is due under its policy, highest dirty
+// ratio first. Rounds also run automatically every CleanerOptions.Backoff.
 func (s *Store) Compact(ctx context.Context) error {
 	c := &s.compaction
 	c.round.Lock()
@@ -117,7 +118,7 @@ func (s *Store) Compact(ctx context.Context) error {
 	return failed
 }
 
-// note takes what a look at all compacted queues found, and forgets what failed of others.
+// note records the result of a check of all compacted queues, and clears the failures of other queues.
 func (c *compaction) note(compacted map[uint64]*uncompacted, backlog map[uint64]Backlog) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,7 +137,8 @@ func (c *compaction) mark(queue uint64, err error) {
 	}
 }
 
-// dropFiles removes the files of what queues do not keep, and notes what the others have.
+// dropFiles removes the compacted files of data that is no longer retained, and records the size of the remaining
+// files.
 func (s *Store) dropFiles() error {
 	files := s.machine.openedFiles()
 	queues := files.Queues()
@@ -149,7 +151,7 @@ func (s *Store) dropFiles() error {
 	for _, id := range queues {
 		if k, ok := known[id]; ok {
 			failed = errors.Join(failed, s.trimFiles(k, id))
-		} else if id < next { // else the log has not told of it yet
+		} else if id < next { // otherwise the queue's creation is not applied yet
 			gone = append(gone, id)
 		}
 	}
@@ -159,7 +161,7 @@ func (s *Store) dropFiles() error {
 	return failed
 }
 
-// trimFiles removes the files of what a queue does not keep, and notes what is left.
+// trimFiles removes a queue's compacted files below its start offset, and records the size of the rest.
 func (s *Store) trimFiles(k message.Queue, id uint64) error {
 	err := s.withView(k, func(v *view) error {
 		if v.id != id {
@@ -176,14 +178,14 @@ func (s *Store) trimFiles(k message.Queue, id uint64) error {
 	return s.fromFiles(err)
 }
 
-// noteFiles tells the machine what the files have of a queue.
+// noteFiles reports the range and size of a queue's compacted files to the state machine.
 func (s *Store) noteFiles(v *view) error {
 	var now state.Compacted
 	for _, p := range v.files.Parts(v.id) {
 		now.Until, now.Left = message.Offset(p.To), now.Left+p.Bytes
 	}
 	if now.Until > v.end {
-		return nil // it has to be applied again first
+		return nil // the log must be replayed up to there first
 	}
 	if now.Before = v.compacted.Before; now.Until != v.compacted.Until || now.Before == 0 {
 		var err error
@@ -249,7 +251,7 @@ func (s *Store) compactable() (due []dueQueue, failed error) {
 			return err
 		})
 		if err != nil && !errors.Is(err, ErrUnknownQueue) {
-			failed = errors.Join(failed, fmt.Errorf("look what of queue %s can be compacted: %w", k, err))
+			failed = errors.Join(failed, fmt.Errorf("check queue %s for compaction: %w", k, err))
 		}
 	}
 	c.queues = seen
@@ -258,7 +260,7 @@ func (s *Store) compactable() (due []dueQueue, failed error) {
 	return due, failed
 }
 
-// isDue says whether a queue is to be compacted, and how far.
+// isDue reports whether a queue is due for compaction, and sets the range in d.
 func (s *Store) isDue(v *view, u *uncompacted, p *RetentionPolicy, now int64, d *dueQueue) (bool, error) {
 	if err := s.follow(v, u, p); err != nil {
 		return false, err
@@ -302,21 +304,21 @@ func (s *Store) backlog(v *view, to message.Offset) (Backlog, error) {
 	return Backlog{Bytes: until - before, Ratio: float64(until-before) / float64(until-before+v.compacted.Left)}, err
 }
 
-// hasOldTombstones says that tombstones may go. A queue is not written anew for each of them: those that come in the course of their
-// retention go together.
+// hasOldTombstones reports whether expired tombstones can be removed. A queue is rewritten for tombstones at most once
+// per retention period.
 func (s *Store) hasOldTombstones(v *view, now, retention int64) bool {
 	return v.logged > v.start && slices.ContainsFunc(v.files.Parts(v.id), func(p compacted.Part) bool {
 		return p.Horizon != 0 && p.Horizon <= now && p.Made <= now-retention
 	})
 }
 
-// follow looks at the batches that came since it looked last.
+// follow scans the batches appended since the last call.
 func (s *Store) follow(v *view, u *uncompacted, p *RetentionPolicy) error {
 	if u.next >= v.end {
 		return nil
 	}
 	maxSpan := p.SegmentAge
-	if lag := p.Compact.MaxLag; lag > 0 { // a record must not have to wait for others to be old enough
+	if lag := p.Compact.MaxLag; lag > 0 { // a record must not wait for later records to reach the maximum lag
 		maxSpan = min(maxSpan, lag)
 	}
 	return s.machine.index.Visit(v.id, int64(u.next), nil, func(l index.Leaf, r index.Run) (bool, error) {
@@ -332,7 +334,7 @@ func (s *Store) follow(v *view, u *uncompacted, p *RetentionPolicy) error {
 				return false
 			}
 			if e.Base > int64(u.next) {
-				failed = fmt.Errorf("the index of queue %s has nothing at offset %d: %w", v.key, u.next, ErrCorrupt)
+				failed = fmt.Errorf("index of queue %s has no entry at offset %d: %w", v.key, u.next, ErrCorrupt)
 				return false
 			}
 			if e.Index >= until {
@@ -364,9 +366,9 @@ func (s *Store) compactQueue(ctx context.Context, d *dueQueue) error {
 	return err
 }
 
-// compactRange rewrites a queue from an offset up to d.to. Scanned says that all keys were read.
+// compactRange rewrites a queue from an offset up to d.to. scanned reports whether all keys were read.
 func (s *Store) compactRange(ctx context.Context, thread *cleanerThread, v *view, d *dueQueue, from message.Offset) (scanned bool, err error) {
-	if err := s.trimFiles(v.key, v.id); err != nil { // there may be no gap between the files and what is written
+	if err := s.trimFiles(v.key, v.id); err != nil { // the output must continue the existing files without a gap
 		return true, err
 	}
 	began, now := time.Now(), s.log.LogTime()
@@ -401,8 +403,8 @@ func (s *Store) compactRange(ctx context.Context, thread *cleanerThread, v *view
 		err = errors.Join(err, round.Close())
 	}
 	if err != nil && !lacksSpace(err) && s.machine.moved(v, v.start) {
-		d.scanTo = 0        // nothing is known to be done
-		return scanned, nil // retention passed the queue's beginning, or a snapshot replaced the log
+		d.scanTo = 0        // progress is unknown
+		return scanned, nil // retention moved the start offset, or a snapshot replaced the log
 	}
 	if err == nil {
 		err = s.noteFiles(v)
@@ -414,14 +416,15 @@ func (s *Store) compactRange(ctx context.Context, thread *cleanerThread, v *view
 	return true, nil
 }
 
-// compactionTemporary is where the keys go that find no room in memory. It is no more than that: what a crash leaves is written over.
+// compactionTemporary is the spill file for keys that do not fit in memory. A file left by a crash is overwritten.
 const compactionTemporary = "compaction.tmp"
 
-// compactionRead is how much is read of the log at a time.
+// compactionRead is the size of one read from the log.
 const compactionRead = 1 << 20
 
-// eachStored visits the batches that a queue keeps below an offset, as cleaner.Source says: first those of the files, then those of the log. What
-// was aborted is not kept. Last becomes the newest entry of the log that it goes by, as far as it is newer.
+// eachStored visits a queue's retained batches below an offset, as cleaner.Source specifies: first from the compacted
+// files, then from the log. Aborted batches are dropped. last is raised to the newest log entry on which the result
+// depends.
 func (s *Store) eachStored(v *view, to message.Offset, last *uint64, want func(cleaner.Stub) bool, visit func(*compacted.Batch) error) error {
 	if v.logged > v.start {
 		err := v.files.Scan(v.id, int64(v.start), func(b *compacted.Batch) (bool, error) {
@@ -454,7 +457,8 @@ func (s *Store) eachStored(v *view, to message.Offset, last *uint64, want func(c
 	return nil
 }
 
-// eachLogged visits some batches of the log, and returns where to go on. Before counts the bytes of all batches that the queue ever had.
+// eachLogged visits some batches of the log and returns the next offset. before counts the bytes of all batches ever
+// appended to the queue.
 func (s *Store) eachLogged(v *view, from message.Offset, memory *reading, before *int64, last *uint64, want func(cleaner.Stub) bool,
 	visit func(*compacted.Batch) error) (message.Offset, error) {
 	p := picker{store: s, view: *v, from: from, options: ReadOptions{MaxBytes: compactionRead, MinOne: true}, next: from, picked: memory.picked[:0]}
@@ -482,7 +486,7 @@ func (s *Store) eachLogged(v *view, from message.Offset, memory *reading, before
 			return from, err
 		}
 		memory.found = found
-		if want == nil { // else nothing of what was aborted is wanted
+		if want == nil { // otherwise want already excludes aborted batches
 			if err := s.dropUnwanted(v, found, last); err != nil {
 				return from, err
 			}
@@ -497,7 +501,7 @@ func (s *Store) eachLogged(v *view, from message.Offset, memory *reading, before
 	return p.next, nil
 }
 
-// dropUnwanted clears batches of aborted transactions, and ends of transactions that nobody needs.
+// dropUnwanted clears the batches of aborted transactions and unneeded transaction markers.
 func (s *Store) dropUnwanted(v *view, found []Found, last *uint64) error {
 	*last = max(*last, found[len(found)-1].Position.Index())
 	first := firstTransactional(found)
@@ -515,7 +519,7 @@ func (s *Store) dropUnwanted(v *view, found []Found, last *uint64) error {
 	return nil
 }
 
-// loggedBatch is a batch of the log as the files have it.
+// loggedBatch converts a batch of the log to the form of the compacted files.
 func loggedBatch(p *place, f *Found, before int64) *compacted.Batch {
 	if f.Count == 0 {
 		return &compacted.Batch{Base: p.Base, Count: p.Count, Records: p.Count}

@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// table is a compacted queue on three replicas, and beside it all that was ever written.
+// table is a compacted queue on three replicas, with a model of everything written to it.
 type table struct {
 	t       *testing.T
 	rng     *rand.Rand
@@ -25,29 +25,29 @@ type table struct {
 	members []raftlog.ReplicaID
 	clock   *skipClock
 	queue   message.Queue
-	other   message.Queue // an ordinary one beside it
+	other   message.Queue // an uncompacted queue in the same shard
 	policy  RetentionPolicy
 	written []version
 	start   int
-	gone    map[raftlog.ReplicaID]int // records that replicas lack
-	wrong   []string                  // what compaction may not have done
+	gone    map[raftlog.ReplicaID]int // records removed, by replica
+	wrong   []string                  // violations found
 
-	// The shortest that were ever in force.
+	// The lowest values ever configured.
 	lag, retention time.Duration
 }
 
 // version is one record.
 type version struct {
-	field string // as versions has it
+	field string // in the syntax of versions
 	key   string
-	time  int64 // the log's
+	time  int64 // log time
 }
 
 func (v *version) isTombstone() bool { return strings.HasSuffix(v.field, "-") }
 
-// TestCompactionModel runs random histories of writes, deletions, policies, clocks, restarts, power losses and leaders, while each replica
-// compacts when it likes. At any time, whoever reads one of them from the start must come to have what a map has, and miss nothing that
-// compaction may not take.
+// TestCompactionModel runs random histories of writes, deletions, policy changes, clock jumps, restarts, power losses
+// and leader changes, while each replica compacts at random times. Reading any replica from the start must always yield
+// the same state as a map, and include every record that compaction must retain.
 func TestCompactionModel(t *testing.T) {
 	gone := 0
 	for seed := range uint64(8) {
@@ -66,7 +66,7 @@ func TestCompactionModel(t *testing.T) {
 	}
 }
 
-// TestCompactionModelNotices breaks compaction, and wants the model to see it.
+// TestCompactionModelDetectsFaults injects compaction faults and expects the model to detect them.
 func TestCompactionModelNotices(t *testing.T) {
 	for _, c := range []struct {
 		why    string
@@ -179,7 +179,7 @@ func (w *table) step() {
 	}
 }
 
-// write stores a batch for the table, and one for the queue beside it.
+// write stores one batch in the compacted queue and one in the other queue.
 func (w *table) write() {
 	var all []version
 	var fields []string
@@ -221,14 +221,14 @@ func (w *table) trim() {
 	w.start = to
 }
 
-// restart stops a replica, or has its machine lose power, and lets it come back after others may have gone on without it.
+// restart stops a replica, cleanly or by power loss, and reopens it after the others may have advanced.
 func (w *table) restart(id raftlog.ReplicaID, s *Store) {
 	w.net.mu.Lock()
 	delete(w.net.stores, id)
 	w.net.mu.Unlock()
 	if w.rng.IntN(2) == 0 {
 		w.disks[id].Crash()
-		_ = s.Close() // its disk is gone
+		_ = s.Close() // the disk has failed
 		w.disks[id] = w.disks[id].Reboot(vfs.RandomLoss(w.rng.Uint64()))
 	} else if err := s.Close(); err != nil {
 		w.t.Fatal(err)
@@ -244,7 +244,7 @@ func (w *table) check(s *Store) {
 	w.t.Helper()
 	b, err := s.Bounds(w.queue)
 	if errors.Is(err, ErrUnknownQueue) {
-		return // it has only begun to learn
+		return // the replica has only begun to catch up
 	}
 	if err != nil {
 		w.t.Fatal(err)
@@ -256,7 +256,7 @@ func (w *table) check(s *Store) {
 		var offset message.Offset
 		offsetText, field, _ := strings.Cut(line, ":")
 		if _, err := fmt.Sscan(offsetText, &offset); err == nil && offset >= b.End {
-			break // it has learned more since
+			break // the replica has applied more since
 		} else if err != nil || have[offset] != "" || w.written[offset].field != field {
 			w.violated("replica %d has %q", s.cfg.Replica, line)
 			return

@@ -19,7 +19,7 @@ const (
 	// lowSpaceDirtyRatio caps min.cleanable.dirty.ratio while the disk is nearly full. On a full disk any new record
 	// counts, because a few tombstones may free most of a queue.
 	lowSpaceDirtyRatio = 0.05
-	// failedRoundPause keeps a round that finds no space from reading the same queues all the time.
+	// failedRoundPause is the backoff after a failed round, so that a lack of space does not cause constant rereading.
 	failedRoundPause = 5 * time.Second
 )
 
@@ -43,7 +43,7 @@ func (s *Store) pacedRound() {
 	pause := time.Since(began)
 	if err != nil && s.ctx.Err() == nil {
 		pause += failedRoundPause
-		s.logger.Warn("queues could not be compacted; it is tried again", "err", err)
+		s.logger.Warn("compaction failed, will retry", "err", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,16 +70,17 @@ func (s *Store) dueForSpace(v *view, u *uncompacted, limit message.Offset, level
 // Errors that interrupt a compaction which would use up free space without releasing any.
 var (
 	errPinned = errors.New("the disk is full and a snapshot or backup pins the shard's files")
-	errNoGain = errors.New("the disk is full and compaction takes more space than it frees")
+	errNoGain = errors.New("the disk is full and compaction uses more space than it frees")
 )
 
 func lacksSpace(err error) bool {
 	return errors.Is(err, vfs.ErrNoSpace) || errors.Is(err, errPinned) || errors.Is(err, errNoGain)
 }
 
-// mayContinue reports why a thread must not write another piece. Records that compaction has copied stay in the log
-// until the records around them are packed, which does not always pay. So the space that compaction has taken without
-// returning it is counted, and it may take only half of what was left at the level Critical. Packing needs the rest.
+// mayContinue returns an error if a thread must not write another piece. Records that compaction has copied stay in the
+// log until the records around them are packed, which is not always worthwhile. Space that compaction has used and not
+// returned is therefore counted, and limited to half of the space that was free at level Critical. Packing needs the
+// rest.
 func (s *Store) mayContinue(t *cleanerThread) error {
 	disk, c := s.space().Refresh(), t.cleaner
 	c.mu.Lock()
@@ -97,7 +98,7 @@ func (s *Store) mayContinue(t *cleanerThread) error {
 	return nil
 }
 
-// releaseReplaced frees what compaction has replaced in the log, if space is short.
+// releaseReplaced frees the log space that compaction has replaced, if disk space is low.
 func (s *Store) releaseReplaced(ctx context.Context) {
 	for more := s.space().Refresh().Level > diskspace.Normal; more && ctx.Err() == nil; {
 		more, _ = s.reclaim(ctx) // Relieve reports the same errors
@@ -124,8 +125,8 @@ func (p *outputPieces) split(size, base int64) bool {
 	if limit := state.PieceBytes(); size <= limit && p.covered < limit {
 		return false
 	}
-	// An old file is removed only when all of it is replaced. Pieces of one that may not fit could use up the
-	// workspace for nothing, whereas an unfinished file is removed.
+	// An old file is removed only when all of it is replaced. If its replacement may not fit, finished pieces could
+	// exhaust the workspace without freeing anything, whereas an unfinished file is removed.
 	if !boundary && len(p.old) > 0 && p.old[0].Bytes > state.Workspace()/2 {
 		return false
 	}
@@ -133,7 +134,7 @@ func (p *outputPieces) split(size, base int64) bool {
 	return true
 }
 
-// sealed frees what the last piece has replaced in the log, if space is short.
+// sealed frees the log space that the last piece has replaced, if disk space is low.
 func (p *outputPieces) sealed(ctx context.Context) error {
 	s := p.store
 	if s.space().Refresh().Level == diskspace.Normal {
@@ -148,11 +149,11 @@ func (p *outputPieces) sealed(ctx context.Context) error {
 
 // compactWithinSpace compacts a queue, or as much of it as the free space allows.
 func (s *Store) compactWithinSpace(ctx context.Context, thread *cleanerThread, d dueQueue) error {
-	var skipped error // why the queue's files were left as they are
+	var skipped error // the error that prevented rewriting the queue's files
 	for {
 		v, err := s.machine.view(d.key)
 		if err != nil || v.id != d.id || v.start >= d.to {
-			return nil // it is gone, or what was to be compacted is
+			return nil // the queue or the range was deleted
 		}
 		if err := s.mayContinue(thread); err != nil {
 			return err

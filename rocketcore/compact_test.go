@@ -33,7 +33,8 @@ func versions(time int64, fields ...string) message.Batch {
 	return message.Build(records, message.BuildOptions{})
 }
 
-// readVersions reads a queue as "offset:key=value", like versions. With small reads every place where one may end is tried.
+// readVersions reads a queue as "offset:key=value", in the syntax of versions. Small reads exercise every possible read
+// boundary.
 func readVersions(t testing.TB, s *Store, q message.Queue, from message.Offset, o ReadOptions) (out []string) {
 	t.Helper()
 	for {
@@ -71,7 +72,8 @@ func compacting() *RetentionPolicy {
 	return &RetentionPolicy{Compact: &CompactionPolicy{DeleteRetention: time.Hour}}
 }
 
-// compactedStore has a queue that was compacted: offsets 0 to 8 are written, 3, 4, 5, 6, 7 and 8 are left, and the last is in the log.
+// compactedStore returns a store with a compacted queue: offsets 0 to 8 were written, 3 to 8 remain, and the last is
+// still in the log.
 func compactedStore(t *testing.T, fs vfs.FS) (*Store, message.Queue, []Appended) {
 	t.Helper()
 	cfg, q := testConfig(fs), testQueue(1, 0)
@@ -207,7 +209,7 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-// Decoded records that are in memory are those of before: readers must not see what went.
+// The decode cache holds records from before compaction. Readers must not see the removed ones.
 func TestCompactedRecordsAreNotShownFromMemory(t *testing.T) {
 	cfg, q := testConfig(vfs.NewMemory()), testQueue(1, 0)
 	policy := compacting()
@@ -235,7 +237,8 @@ func TestCompactedRecordsAreNotShownFromMemory(t *testing.T) {
 	}
 }
 
-// TestCompactionBounds: what is young, or in the open segment, stays as it was written; a small part is not worth a round until it is old.
+// TestCompactionBounds checks that recent records and the open segment are not compacted, and that a small dirty part
+// is compacted only once it is old.
 func TestCompactionBounds(t *testing.T) {
 	clock := &skipClock{}
 	cfg, q := testConfig(vfs.NewMemory()), testQueue(1, 0)
@@ -290,8 +293,9 @@ func TestCompactionBounds(t *testing.T) {
 	}
 }
 
-// TestSpaceComesBackBesideACompactedQueue: after each round of retention an ordinary topic takes what it may keep and no more, although records of a
-// compacted one lie between all of its own; whether these were compacted, or are too young for that, or too few of them are new.
+// TestSpaceIsFreedBesideCompactedQueue checks that after each retention round an ordinary topic uses no more than its
+// limit, although it is interleaved with a compacted topic. The latter may be compacted, too recent to compact, or
+// below the dirty ratio.
 func TestSpaceComesBackBesideACompactedQueue(t *testing.T) {
 	for name, policy := range map[string]CompactionPolicy{
 		"compacted": {}, "too young": {MinLag: 1 << 40}, "hardly dirty": {MinDirtyRatio: 1.1},
@@ -317,7 +321,8 @@ func TestSpaceComesBackBesideACompactedQueue(t *testing.T) {
 					mustAppend(t, s, Append{Queue: events, Batch: batchOf(1, strings.Repeat("x", 1000))})
 					n++
 				}
-				// The log drops what is below the older of two checkpoints, which are one if no entry lies between them.
+				// The log drops entries below the older of two checkpoints. Two checkpoints without an entry between
+				// them count as one.
 				must.OK(t, errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint()))
 				mustAppend(t, s, Append{Queue: events, Batch: batchOf(1, "between")})
 				must.OK(t, errors.Join(s.Log().Checkpoint(), s.Retain(t.Context())))
@@ -341,7 +346,7 @@ func TestSpaceComesBackBesideACompactedQueue(t *testing.T) {
 	}
 }
 
-// TestCompactAndDelete: old records go from the files, too, by age and by size.
+// TestCompactAndDelete checks that retention by age and by size also deletes from compacted files.
 func TestCompactAndDelete(t *testing.T) {
 	clock := &skipClock{}
 	cfg, q := testConfig(vfs.NewMemory()), testQueue(1, 0)
@@ -361,7 +366,7 @@ func TestCompactAndDelete(t *testing.T) {
 	}
 	young := s.Now()
 	clock.step(2 * time.Hour)
-	for i := range 3 { // of which the last stays in the log
+	for i := range 3 { // the last one stays in the log
 		mustAppend(t, s, Append{Queue: q, Batch: versions(s.Now(), fmt.Sprintf("l%d=%0100d", i, i))})
 	}
 	for _, c := range []struct {
@@ -394,7 +399,7 @@ func TestCompactAndDelete(t *testing.T) {
 	}
 }
 
-// A new replica gets the files with the snapshot that it comes from, and goes on with them.
+// A new replica receives the compacted files with its snapshot and continues compacting them.
 func TestCompactedFilesTravel(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, q := context.Background(), testQueue(1, 0)
@@ -446,15 +451,15 @@ func TestCompactedFilesTravel(t *testing.T) {
 		if err := late.Compact(ctx); err != nil {
 			t.Fatal(err)
 		}
-		// The last of the first writes was in the log.
+		// The last record of the first writes was still in the log.
 		if got := readVersions(t, late, q, 0, ReadOptions{MaxBytes: 64 << 10}); len(got) != 20 || !strings.HasPrefix(got[9], "299:k9=") {
 			t.Errorf("the new replica has %d records when it has compacted", len(got))
 		}
 	})
 }
 
-// TestCompactionPowerLoss fails the operations of compaction, one after the other, in several ways: whoever reads from the start has the
-// newest of each key all the same, before and after the next round.
+// TestCompactionPowerLoss fails each file operation of compaction in turn, in several ways. Reading from the start must
+// still yield the newest record of each key, before and after the next round.
 func TestCompactionPowerLoss(t *testing.T) {
 	q, other, fs := testQueue(1, 0), testQueue(1, 1), vfs.NewFault(1)
 	config := func(fs vfs.FS) Config {
@@ -494,11 +499,11 @@ func TestCompactionPowerLoss(t *testing.T) {
 			t.Fatalf("%s: %v, want %v", where, got, want)
 		}
 	}
-	// The segments that are not needed go in the same breath.
+	// Unneeded segments are dropped in the same step.
 	compact := func(s *Store) error {
 		return errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint(), s.Retain(t.Context()))
 	}
-	for _, n := range []int{30, 20} { // the second time there are files already
+	for _, n := range []int{30, 20} { // the second round starts with existing files
 		write(n)
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -507,7 +512,7 @@ func TestCompactionPowerLoss(t *testing.T) {
 		for trial := range (vfs.Plan{Seed: 1, Base: fs, Tears: -1, Losses: []vfs.Loss{vfs.DropUnsynced, vfs.RandomLoss(7)}}).Trials() {
 			trials++
 			if s, err := Open(config(trial.FS)); err == nil {
-				_ = compact(s) // its disk is gone in the middle of it
+				_ = compact(s) // the disk fails during compaction
 				_ = s.Close()
 			}
 			for loss, after := range trial.Reboots() {

@@ -6,20 +6,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Compaction tells how far a queue is compacted on this replica. Each replica compacts for itself.
+// Compaction is the compaction progress of a queue on this replica. Each replica compacts independently.
 type Compaction struct {
-	// Until is the offset below which the queue is compacted; 0: it never was.
+	// Until is the offset below which the queue is compacted, or 0 if it never was.
 	Until message.Offset
-	// Written is what the kept offsets below Until took when they were written, in bytes, and Left what is left of that. Dirty is what the
-	// offsets from Until on take.
+	// Written is the original size in bytes of the retained offsets below Until, and Left is their size after
+	// compaction. Dirty is the size of the offsets from Until on.
 	Written, Left, Dirty int64
-	// Last is the log's time of the last round, in ms; 0: there was none.
+	// Last is the log time of the last round in ms, or 0 if there was none.
 	Last int64
-	// Failed says why the last attempt failed; empty: it did not.
+	// Failed is the error of the last attempt, or empty if it succeeded.
 	Failed string
 }
 
-// DirtyRatio is the part of the queue's bytes that was never compacted.
+// DirtyRatio returns the fraction of the queue's bytes that was never compacted.
 func (c *Compaction) DirtyRatio() float64 {
 	if c.Dirty == 0 {
 		return 0
@@ -27,7 +27,7 @@ func (c *Compaction) DirtyRatio() float64 {
 	return float64(c.Dirty) / float64(c.Dirty+c.Left)
 }
 
-// Compaction tells how far a queue is compacted. Errors: ErrUnknownQueue.
+// Compaction returns the compaction progress of a queue. Errors: ErrUnknownQueue.
 func (s *Store) Compaction(q message.Queue) (Compaction, error) {
 	v, err := s.machine.view(q)
 	if err != nil {
@@ -45,14 +45,15 @@ func (s *Store) Compaction(q message.Queue) (Compaction, error) {
 	return out, nil
 }
 
-// Backlog is what of a compacted queue waits for compaction. It does not have the queue's newest segment, which is never compacted.
+// Backlog is the part of a queue that awaits compaction. It excludes the queue's newest segment, which is never
+// compacted.
 type Backlog struct {
 	Bytes int64
-	Ratio float64 // part of the queue's bytes, as min.cleanable.dirty.ratio means it
+	Ratio float64 // fraction of the queue's bytes, as in min.cleanable.dirty.ratio
 }
 
-// Backlog tells what waited when it was looked for the last time, which is done every CleanerOptions.Backoff. Ok is false if the queue is not
-// compacted, or was not looked at.
+// Backlog returns the backlog as of the last check, which runs every CleanerOptions.Backoff. ok is false if the queue
+// is not compacted or has not been checked.
 func (s *Store) Backlog(q message.Queue) (b Backlog, ok bool) {
 	v, err := s.machine.view(q)
 	if err != nil {
@@ -65,14 +66,14 @@ func (s *Store) Backlog(q message.Queue) (b Backlog, ok bool) {
 	return b, ok
 }
 
-// Backlogs sums up all queues.
+// Backlogs summarizes the compaction backlog of all queues.
 type Backlogs struct {
-	Ratio  float64   // the greatest
-	Failed int       // queues that could not be compacted the last time
-	Looked time.Time // when it was looked for them, or the store opened
+	Ratio  float64   // the highest dirty ratio
+	Failed int       // queues whose last compaction failed
+	Looked time.Time // time of the last check, or of Open
 }
 
-// Backlogs tells what waits for compaction here.
+// Backlogs returns the compaction backlog of this replica.
 func (s *Store) Backlogs() Backlogs {
 	c := &s.compaction
 	c.mu.Lock()

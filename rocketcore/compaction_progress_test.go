@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// What waits is what closed segments have of records that were never compacted, whether the policy has them compacted or not.
+// The backlog is the uncompacted records in closed segments, whether or not they are due for compaction.
 func TestBacklog(t *testing.T) {
 	cfg, q := testConfig(vfs.NewMemory()), testQueue(1, 0)
 	policy := compacting()
@@ -21,7 +21,7 @@ func TestBacklog(t *testing.T) {
 		what             string
 		ratio            float64
 		key              string
-		waiting, written int // up to which batches; from the first that waits on
+		waiting, written int // batch numbers that bound the expected backlog
 		left             bool
 	}{
 		{"one segment, which is open", 0, "a=1", 0, 0, false},

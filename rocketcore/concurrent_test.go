@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestConcurrentUse appends, reads, waits, trims, retains, commits and takes checkpoints at once, with small segments, and wants
-// each reader to see each record once and in order. The race detector watches.
+// TestConcurrentUse appends, reads, waits, trims, runs retention, commits and checkpoints concurrently, with small
+// segments. Each reader must see each record once and in order. It is meant for the race detector.
 func TestConcurrentUse(t *testing.T) {
 	cfg := testConfig(vfs.NewMemory())
 	cfg.Options.IndexFiles, cfg.Options.IndexCacheBytes, cfg.Options.CommitInterval = 18, 64<<10, 5*time.Millisecond

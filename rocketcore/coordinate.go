@@ -9,19 +9,19 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Change is what a coordinator has decided: records of its own, which the shard keeps for it without knowing what they
-// mean, and groups' committed offsets. It is stored as a whole, in the order of the calls that made it.
+// Change is a coordinator's update: its own records, which are opaque to the shard, and committed offsets of groups. It
+// is applied atomically, with its steps in call order.
 type Change struct {
 	body []byte
 	term uint64
-	// commits are those whose later, unanswered ones are void.
+	// commits lists the keys whose buffered one-way commits this change supersedes.
 	commits []state.OffsetKey
 	steps   int
 	err     error
 }
 
-// NewChange begins a change. Term is the leadership under which it was decided, as Leadership told; if the shard is led
-// under another one when its turn has come, nothing is stored. 0: under any.
+// NewChange begins a change. term is the leader term in which the change was decided, as reported by Leadership. If the
+// term differs when the change is applied, nothing is stored. 0 matches any term.
 func NewChange(term uint64) *Change {
 	return &Change{body: state.AppendTerm(nil, term), term: term}
 }
@@ -29,28 +29,28 @@ func NewChange(term uint64) *Change {
 // maxKeyBytes bounds a record's key.
 const maxKeyBytes = 1<<16 - 1
 
-// Put stores a record; value is not empty.
+// Put stores a record. value must not be empty.
 func (c *Change) Put(key string, value []byte) {
 	if len(key) > maxKeyBytes || len(value) == 0 {
-		c.fail(fmt.Errorf("a record with a key of %d bytes and a value of %d: %w", len(key), len(value), ErrTooLarge))
+		c.fail(fmt.Errorf("record with a key of %d bytes and a value of %d bytes: %w", len(key), len(value), ErrTooLarge))
 		return
 	}
 	c.step(state.Step{Kind: state.StepPut, Name: key, Value: value})
 }
 
-// Delete forgets a record, if there is one.
+// Delete deletes a record if it exists.
 func (c *Change) Delete(key string) {
 	if len(key) > maxKeyBytes {
-		return // there is none
+		return // no such record can exist
 	}
 	c.step(state.Step{Kind: state.StepDelete, Name: key})
 }
 
-// Commit stores a group's committed offset in a queue, also if it goes back. An offset may be negative: it is the coordinator's word,
-// and Kafka's clients commit -1 and -2 to mean an end of the queue.
+// Commit stores a group's committed offset in a queue, even if it is lower than the current one. The offset may be
+// negative: the coordinator validates it, and Kafka clients commit -1 and -2 to mean the end or start of the queue.
 func (c *Change) Commit(group string, p CommittedOffset) {
 	if len(group) > maxGroupBytes || len(p.Metadata) > maxMetadataBytes {
-		c.fail(fmt.Errorf("a committed offset with %d bytes of metadata, of a group with a name of %d: %w", len(p.Metadata), len(group), ErrTooLarge))
+		c.fail(fmt.Errorf("offset commit with %d bytes of metadata and a group name of %d bytes: %w", len(p.Metadata), len(group), ErrTooLarge))
 		return
 	}
 	if p.Lent {
@@ -63,15 +63,15 @@ func (c *Change) Commit(group string, p CommittedOffset) {
 	})
 }
 
-// Forget forgets a group's committed offset in a queue, if it was committed at that time; 0: whenever it was.
+// Forget deletes a group's committed offset in a queue if its commit time equals committed. 0 matches any time.
 func (c *Change) Forget(group string, q message.Queue, committed int64) {
 	if len(group) > maxGroupBytes {
-		return // it has none
+		return // no such offset can exist
 	}
 	c.step(state.Step{Kind: state.StepForget, Name: group, Queue: q, Time: committed})
 }
 
-// ForgetAll forgets all committed offsets of a group.
+// ForgetAll deletes all committed offsets of a group.
 func (c *Change) ForgetAll(group string) {
 	if len(group) > maxGroupBytes {
 		return
@@ -94,7 +94,8 @@ func (c *Change) fail(err error) {
 	}
 }
 
-// Each yields the records that the change puts, and those that it deletes with a nil value, for stand-ins of a Store.
+// Each yields the records that the change puts, and those that it deletes with a nil value. It exists for fakes of
+// Store.
 func (c *Change) Each(yield func(key string, value []byte)) error {
 	decided, err := state.DecodeCoordinate(c.body)
 	if err != nil {
@@ -108,16 +109,16 @@ func (c *Change) Each(yield func(key string, value []byte)) error {
 	return nil
 }
 
-// Coordinate stores a change and returns when it is committed. Errors: ErrNotLeader if the leadership was another one,
-// ErrTooLarge for what can't be stored, and those of the log.
+// Coordinate stores a change and returns when it is committed. Errors: ErrNotLeader if the term has changed,
+// ErrTooLarge if the change exceeds a limit, and the log's errors.
 func (s *Store) Coordinate(ctx context.Context, c *Change) error {
 	if c.err != nil {
 		return c.err
 	}
 	if len(c.body) > s.options.Log.CommandBytes {
-		return fmt.Errorf("a change of %d bytes, at most %d: %w", len(c.body), s.options.Log.CommandBytes, ErrTooLarge)
+		return fmt.Errorf("coordinator change of %d bytes exceeds the limit of %d: %w", len(c.body), s.options.Log.CommandBytes, ErrTooLarge)
 	}
-	// Offset commits never stop coming, so they must not use up the space that deleting data takes.
+	// Offset commits arrive continuously, so they must not use up the reserve that deleting data needs.
 	if err := s.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {
 		return fmt.Errorf("commit offsets: %w", err)
 	}
@@ -126,19 +127,20 @@ func (s *Store) Coordinate(ctx context.Context, c *Change) error {
 	t, err := s.propose(proposal), error(nil)
 	if c.term == 0 {
 		err = s.settle(ctx, t, proposal)
-	} else { // a leadership's own
+	} else { // bound to a term: do not retry
 		_, err = t.Wait(ctx)
 		err = fromLog(err)
 	}
 	if err != nil {
-		return fmt.Errorf("what a coordinator decided: %w", err)
+		return fmt.Errorf("store coordinator change: %w", err)
 	}
 	return nil
 }
 
-// CoordinateLater hands a change of a leadership to the log and returns at once, also if that is full (see WaitRoom). What is proposed from then on
-// stands behind the change in the log, and is void without it if it is bound to the same term. The change is made durable together with that,
-// or soon. The error says that it can't be stored; others come out of the Coordination.
+// CoordinateLater proposes a term-bound change and returns immediately, even if the log is full (see WaitCapacity).
+// Later proposals follow the change in the log and, if bound to the same term, take effect only if the change does. The
+// change becomes durable together with the next proposal, or after a short delay. The returned error means that the
+// change was rejected; the Coordination reports other errors.
 func (s *Store) CoordinateLater(c *Change) (*Coordination, error) {
 	if c.err != nil {
 		return nil, c.err
@@ -148,46 +150,47 @@ func (s *Store) CoordinateLater(c *Change) (*Coordination, error) {
 	proposal.Lazy = true
 	t := s.log.Propose(proposal)
 	if err := t.Refused(); err != nil {
-		return nil, fmt.Errorf("what a coordinator decided: %w", fromLog(err))
+		return nil, fmt.Errorf("store coordinator change: %w", fromLog(err))
 	}
 	return &Coordination{t}, nil
 }
 
-// Coordination is a change on its way.
+// Coordination is a change in progress.
 type Coordination struct{ ticket *raftlog.Ticket }
 
-// Done is closed when the outcome is known. Who asks for it has the change made durable now.
+// Done is closed when the outcome is known. Calling Done flushes the change.
 func (c *Coordination) Done() <-chan struct{} { return c.ticket.Done() }
 
-// Err is the outcome, after Done: one of Coordinate's errors.
+// Err returns the outcome after Done is closed: nil or one of Coordinate's errors.
 func (c *Coordination) Err() error {
 	_, err := c.ticket.Wait(context.Background())
 	return fromLog(err)
 }
 
-// WaitRoom returns when there is room for proposals, and after Options.AppendWait in any case.
+// WaitCapacity waits until the log accepts proposals, for at most Options.AppendWait.
 func (s *Store) WaitRoom(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.options.AppendWait)
 	defer cancel()
-	_ = s.log.WaitRoom(ctx) // who proposes hears of what is wrong
+	_ = s.log.WaitRoom(ctx) // the next proposal reports any error
 }
 
-// State returns a coordinator's record; it must not be changed.
+// State returns a coordinator's record. The caller must not modify it.
 func (s *Store) State(key string) ([]byte, bool) {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	return s.machine.state.Records.Get(key)
 }
 
-// StateNumber is the number of the GroupChange that gave a coordinator's record its value; 0 if a node of an earlier release has written that.
+// StateNumber returns the number of the GroupChange that last set a coordinator's record, or 0 if an older node wrote
+// the record.
 func (s *Store) StateNumber(key string) int64 {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	return s.machine.state.Numbers.Of(key)
 }
 
-// States yields the coordinators' records whose keys begin with prefix, in order. What changes meanwhile may be missing, or
-// be there in its new form.
+// States yields the coordinator records whose keys begin with prefix, in order. A record that changes concurrently may
+// be omitted or yielded with its new value.
 func (s *Store) States(prefix string, yield func(key string, value []byte) error) error {
 	s.machine.mu.RLock()
 	keys := s.machine.state.Records.Keys(prefix)

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// listStates is what a coordinator would load.
+// listStates returns the records that a coordinator would load.
 func listStates(t *testing.T, s *Store, prefix string) string {
 	t.Helper()
 	var out []string
@@ -91,7 +91,8 @@ func TestCoordinateBounds(t *testing.T) {
 	}
 }
 
-// TestCoordinateVoidsLaterCommits: what CommitLater still holds is older than what a coordinator commits now.
+// TestCoordinateSupersedesBufferedCommits checks that a coordinator's commit supersedes older commits buffered by
+// CommitLater.
 func TestCoordinateVoidsLaterCommits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, err := Open(testConfig(vfs.NewMemory()))

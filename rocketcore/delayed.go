@@ -24,24 +24,23 @@ type Delayed struct {
 	row      wheel.Row
 }
 
-// DelayedOptions say which delayed batches to list.
+// DelayedOptions selects the delayed batches to list.
 type DelayedOptions struct {
-	// After is the last one of the list before, to go on behind it; the zero value begins with what falls due first.
+	// After is the last batch of the previous page. The zero value starts at the earliest due time.
 	After Delayed
 	// From and Until bound the due time, both included, in ms; Until 0 means no bound.
 	From, Until int64
-	// Queues, if not empty, are those that are listed.
+	// Queues, if not empty, restricts the list to these queues.
 	Queues []message.Queue
-	// Mark, if not nil, is what Append.Mark was.
+	// IDHash, if not nil, selects batches by Append.IDHash.
 	Mark *uint32
-	// Limit is how many are listed at most; 0: 1000, which is also the most.
+	// Limit is the maximum number of batches. The default and upper limit is 1000.
 	Limit int
 }
 
 const maxDelayedList = 1000
 
-// Delayed lists batches that wait, in the order in which they fall due. It looks at every delayed batch within the bounds
-// of time.
+// Delayed lists delayed batches in order of due time. It scans every delayed batch in the time range.
 func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error) {
 	if o.Limit <= 0 || o.Limit > maxDelayedList {
 		o.Limit = maxDelayedList
@@ -67,7 +66,7 @@ func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error
 		return g.Add(r)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list what is delayed: %w", err)
+		return nil, fmt.Errorf("list delayed batches: %w", err)
 	}
 	rows, _ := g.Done()
 	slices.SortFunc(rows, func(a, b wheel.Row) int { return a.Key().Compare(b.Key()) })
@@ -110,19 +109,19 @@ func (s *Store) Pending() int64 {
 	return s.machine.state.Scheduled.Waiting()
 }
 
-// DelayedTotals are how many delayed batches were stored and delivered since the node started, those of its last minutes before that
-// included.
+// DelayedTotals returns the number of delayed batches stored and delivered since the node started, including those
+// replayed from the log at startup.
 func (s *Store) DelayedTotals() (stored, delivered int64) {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	return s.machine.delayedIn, s.machine.delayedOut
 }
 
-// DeliveredUntil is the due time up to which everything was delivered, in ms; 0 if nothing ever was.
+// DeliveredUntil returns the due time in ms up to which all batches were delivered, or 0 if none was.
 func (s *Store) DeliveredUntil() int64 { return s.timerFloor().Due }
 
-// ReadDelayed reads a batch that Delayed listed. Its BaseOffset is -1. Errors: ErrNotFound if it was delivered and is kept no
-// more, ErrCorrupt.
+// ReadDelayed reads a batch that Delayed listed. Its BaseOffset is -1. Errors: ErrNotFound if the batch was delivered
+// and then deleted, ErrCorrupt.
 func (s *Store) ReadDelayed(d Delayed) (Found, error) {
 	v, err := s.machine.view(d.Queue)
 	if err != nil {
@@ -139,26 +138,27 @@ func (s *Store) ReadDelayed(d Delayed) (Found, error) {
 	return s.load(&v, p)
 }
 
-// RecallOutcome is what became of the wish to recall a delayed batch.
+// RecallOutcome is the result of recalling a delayed batch.
 type RecallOutcome = state.RecallOutcome
 
 // Outcomes of recalls.
 const (
 	Recalled      = state.Recalled
-	RecallTooLate = state.RecallTooLate // it was delivered
-	RecalledAgain = state.RecalledAgain // it had been recalled before
+	RecallTooLate = state.RecallTooLate // already delivered
+	RecalledAgain = state.RecalledAgain // already recalled
 )
 
 // recallsPerCommand keeps commands small.
 const recallsPerCommand = 1024
 
-// Recall takes back batches that Delayed listed: they are never delivered, unless they were. It returns one outcome for each.
+// Recall cancels the delivery of batches that Delayed listed, unless they were already delivered. It returns one
+// outcome per batch.
 func (s *Store) Recall(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
 	return s.recall(ctx, list, false)
 }
 
-// DeliverNow delivers batches that Delayed listed before they are due. Outcome Recalled means that they have been delivered by
-// this.
+// DeliverNow delivers batches that Delayed listed before they are due. The outcome Recalled means that this call
+// delivered the batch.
 func (s *Store) DeliverNow(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
 	return s.recall(ctx, list, true)
 }
@@ -178,7 +178,7 @@ func (s *Store) recall(ctx context.Context, list []Delayed, deliver bool) ([]Rec
 		}
 		outcomes, ok := result.([]RecallOutcome)
 		if !ok || len(outcomes) != len(part) {
-			return out, fmt.Errorf("recall %d delayed batches: result %T: %w", len(list), result, ErrFailed)
+			return out, fmt.Errorf("recall %d delayed batches: unexpected result type %T: %w", len(list), result, ErrFailed)
 		}
 		out = append(out, outcomes...)
 	}

@@ -9,17 +9,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// deliveries count what consumers were given, since the node has started. A front counts when it answers: what the engine
-// reads for other ends, or reads again, is no delivery.
+// deliveries counts the records sent to consumers since the node started. A front counts them when it responds, so
+// internal and repeated reads are not counted.
 type deliveries struct {
-	counts sync.Map // deliveredTo → *delivered
+	counts sync.Map // deliveryKey → *deliveryCounter
 
-	mu    sync.Mutex // held while a count is added
+	mu    sync.Mutex // held while a counter is added
 	size  int
-	swept time.Time // when topics that are gone were forgotten last
+	swept time.Time // last removal of deleted topics
 }
 
-// deliveredTo is a topic, and the group that got its records where the protocol tells.
+// deliveryKey is a topic and, if the protocol provides it, the consuming group.
 type deliveredTo struct {
 	topic message.TopicID
 	group string
@@ -27,13 +27,13 @@ type deliveredTo struct {
 
 type delivered struct{ records, bytes atomic.Int64 }
 
-// maxDeliveries bounds the counts that are kept; names of groups come from clients.
+// maxDeliveries limits the number of counters, because clients choose group names.
 const maxDeliveries = 10_000
 
-// sweepInterval is the time between two looks for topics that are gone, while there are too many counts.
+// sweepInterval is the minimum time between sweeps for deleted topics while the counters are at their limit.
 const sweepInterval = time.Minute
 
-// Delivered notes that a consumer was given records of a queue. group may be "".
+// Delivered counts records of a queue that were sent to a consumer. group may be "".
 func (s *Store) Delivered(q message.Queue, group string, records int, bytes int) {
 	to := deliveredTo{q.Topic, group}
 	found, ok := s.deliveries.counts.Load(to)
@@ -45,7 +45,8 @@ func (s *Store) Delivered(q message.Queue, group string, records int, bytes int)
 	d.bytes.Add(int64(bytes))
 }
 
-// add makes room for a count, if need be by forgetting topics that are gone. If there is none, the count has no name.
+// add creates a counter, removing those of deleted topics if necessary. At the limit, it returns the counter of the
+// zero key.
 func (d *deliveries) add(to deliveredTo, holds func() map[message.TopicID]bool) any {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,7 +70,7 @@ func (d *deliveries) add(to deliveredTo, holds func() map[message.TopicID]bool) 
 	return found
 }
 
-// holds are the topics that have queues here.
+// localTopics returns the topics that have queues in this shard.
 func (s *Store) holds() map[message.TopicID]bool {
 	topics := map[message.TopicID]bool{}
 	for _, q := range s.machine.queueKeys() {
@@ -78,15 +79,15 @@ func (s *Store) holds() map[message.TopicID]bool {
 	return topics
 }
 
-// Delivery is what one group was given of a topic since the node has started.
+// Delivery is the amount of a topic sent to one group since the node started.
 type Delivery struct {
 	Topic   message.TopicID
-	Group   string // "": a client whose protocol does not tell
+	Group   string // empty if the protocol does not provide it
 	Records int64
 	Bytes   int64
 }
 
-// Deliveries lists what consumers were given, in no order.
+// Deliveries lists the delivery counters in no particular order.
 func (s *Store) Deliveries() iter.Seq[Delivery] {
 	return func(yield func(Delivery) bool) {
 		for key, value := range s.deliveries.counts.Range {

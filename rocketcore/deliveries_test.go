@@ -8,7 +8,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestDeliveriesAreBounded: names of groups come from clients. What belongs to topics that are gone makes room first.
+// TestDeliveriesAreBounded checks the limit on counters, whose group names come from clients. Counters of deleted
+// topics are evicted first.
 func TestDeliveriesAreBounded(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	here, gone := testQueue(1, 0), testQueue(2, 0)

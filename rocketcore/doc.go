@@ -1,28 +1,29 @@
-// Package rocketcore is the engine: it stores batches of records in queues and finds them again. A Store is one replica of
-// one shard: a raft-replicated commitlog (package raftlog) that many queues share, and everything that follows from applying
-// its entries in order.
+// Package rocketcore is the storage engine: it appends record batches to queues and reads them back. A Store is one
+// replica of one shard: a raft-replicated commitlog (package raftlog) shared by many queues, and all state derived from
+// applying its entries in order.
 //
-// It owns the queues' offsets and bounds, the index from offset to place, the sequences of idempotent producers, and the
-// committed offsets of groups. It knows no protocol and no cluster metadata: fronts bring record batches (package message) and get
-// them back, and limits that come from configuration travel inside commands.
+// The package owns queue offsets and bounds, the index from offset to log location, the sequence numbers of idempotent
+// producers, and the committed offsets of groups. It is independent of protocols and cluster metadata: fronts append
+// and read record batches (package message), and configured limits are carried inside commands.
 //
-// Everything durable changes in one way: a verb becomes a command, the log orders and replicates it, apply changes the state
-// and computes the result, the same on every replica. A restart applies the log's tail to the last checkpoint with the same
-// code. Reads see what is applied, which is committed.
+// All durable state changes in the same way: an operation is encoded as a command, the log orders and replicates the
+// command, and applying it updates the state and computes the result, identically on every replica. On restart, the
+// same code applies the tail of the log to the last checkpoint. Reads see only applied, and therefore committed,
+// entries.
 //
 //	s, err := rocketcore.Open(rocketcore.Config{FS: vfs.Disk{}, Dir: dir, UID: uid, Replica: 1, Bootstrap: ids})
 //	defer s.Close()
 //	err = s.OpenQueues(ctx, []message.Queue{q})
 //	at, err := s.Append(rocketcore.Append{Queue: q, Batch: batch}).Wait(ctx)
 //	got, err := s.Read(q, at.BaseOffset, rocketcore.ReadOptions{MaxBytes: 1 << 20, MinOne: true})
-//	ready, cancel := s.Arrivals(q, got.Next)      // what a long poll waits on
+//	ready, cancel := s.Arrivals(q, got.Next)      // a long poll waits on ready
 //	defer cancel()
 //
-// What the shard's commands mean stands in internal/state, one file each; machine.go applies them. The verbs are in open.go, append.go,
-// read.go, acquire.go (records that are lent to members of a group), locate.go (by position), locate_time.go (by time and term), locate_key.go,
-// wait.go, offsets.go, inspect.go and verify.go.
-// internal/keyindex knows which batches have which keys, and internal/reclaim gives back the disk space of what is not needed any more.
+// The shard's commands are defined in internal/state, one per file; machine.go applies them. The operations are in
+// open.go, append.go, read.go, acquire.go (leasing records to group members), locate.go (lookup by position),
+// locate_time.go (by time and term), locate_key.go, wait.go, offsets.go, inspect.go and verify.go. Package
+// internal/keyindex maps keys to batches, and internal/reclaim frees the disk space of data that is no longer needed.
 //
-// It does not check what a front must check before it proposes (message.CheckBatch, topic limits, authorisation), and
-// does not place queues on shards.
+// The package does not repeat the checks that a front must make before proposing (message.CheckBatch, topic limits,
+// authorization), and does not assign queues to shards.
 package rocketcore

@@ -11,35 +11,37 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TransactionEnd is how a Kafka producer's transaction ends.
+// TransactionEnd is a request to commit or abort a Kafka producer's transaction.
 type TransactionEnd struct {
 	ProducerID       int64
 	ProducerEpoch    int16
 	CoordinatorEpoch int32
 	Commit           bool
-	// Bumped says that ProducerEpoch is not that of the transaction, but the one which the producer has from then on (transaction version 2). So a
-	// request that comes late can't end the next transaction.
+	// Bumped indicates that ProducerEpoch is the producer's next epoch rather than the transaction's (transaction
+	// version 2). This prevents a delayed request from ending the next transaction.
 	Bumped bool
 }
 
-// endsPerCommand keeps commands about many queues small.
+// endsPerCommand limits the number of queues in one command.
 const endsPerCommand = 1024
 
-// EndTransaction ends a producer's transaction in queues that this shard has. It answers when that is durable; an error per queue. To end
-// what has ended changes nothing, and a queue that has nothing of the transaction fences the producer's older epochs, too. It is void when the
-// replica has lost the leadership of the shard since the call, also if it has won it again.
+// EndTransaction commits or aborts a producer's transaction in queues of this shard. It returns one error per queue
+// once the result is durable. Ending a transaction again has no effect, and a queue without records of the transaction
+// still fences the producer's older epochs. The call has no effect if the replica loses leadership after it was made,
+// even if it regains leadership.
 //
-// Errors of queues: ErrUnknownQueue, ErrInvalidProducerEpoch, ErrFencedCoordinator, ErrTooManyTransactions; else those of the log.
+// Per-queue errors: ErrUnknownQueue, ErrInvalidProducerEpoch, ErrFencedCoordinator, ErrTooManyTransactions. Other
+// errors come from the log.
 func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues []message.Queue) ([]error, error) {
 	if end.ProducerID < 0 || end.ProducerEpoch < 0 {
-		return nil, fmt.Errorf("producer %d with epoch %d has no transactions: %w", end.ProducerID, end.ProducerEpoch, ErrInvalidProducerEpoch)
+		return nil, fmt.Errorf("producer %d with epoch %d cannot have transactions: %w", end.ProducerID, end.ProducerEpoch, ErrInvalidProducerEpoch)
 	}
 	term, leads := s.Leadership()
 	if !leads {
 		return nil, ErrNotLeader
 	}
 	out := make([]error, len(queues))
-	places := make([]int, len(queues)) // in out, of those that are left
+	places := make([]int, len(queues)) // indexes in out of the remaining queues
 	for i := range places {
 		places[i] = i
 	}
@@ -55,7 +57,7 @@ func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues [
 		}
 		again := places[n:]
 		for i, at := range places[:n] {
-			if out[at] = ended[i]; errors.Is(ended[i], state.ErrStaleEnd) { // something of it was on its way: by now its first offset is known
+			if out[at] = ended[i]; errors.Is(ended[i], state.ErrStaleEnd) { // a batch was still in flight; its first offset is known now
 				again = append(again, at)
 			}
 		}
@@ -69,15 +71,15 @@ func (s *Store) endTransaction(ctx context.Context, term uint64, end Transaction
 	return e.wait(ctx)
 }
 
-// Ending is the end of a transaction on its way.
+// PendingEnd is a transaction commit or abort in progress.
 type Ending struct {
 	Queues []message.Queue
 	ticket *raftlog.Ticket
 }
 
-// EndTransactionLater is EndTransaction under a term, for those of the queues that this shard has, as many as one command takes. It returns at once;
-// like a CoordinateLater, behind which it stands in the log, it is made durable when somebody waits. It returns nil if the shard has none of
-// the queues.
+// EndTransactionLater is an asynchronous EndTransaction bound to a term. It covers the given queues that belong to this
+// shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater change that
+// precedes it in the log, it is flushed when a caller waits for it.
 func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []message.Queue) *Ending {
 	var here []message.Queue
 	s.machine.mu.RLock()
@@ -95,7 +97,7 @@ func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []me
 	return &Ending{here, s.log.Propose(c)}
 }
 
-// Ended returns the queues in which the transaction has ended, when that is durable.
+// Ended waits until the result is durable and returns the queues in which the transaction has ended.
 func (e *Ending) Ended(ctx context.Context) []message.Queue {
 	errs, err := e.wait(ctx)
 	if err != nil {
@@ -134,13 +136,13 @@ func (e *Ending) wait(ctx context.Context) (state.Ended, error) {
 	}
 	ended, ok := result.(state.Ended)
 	if !ok || len(ended) != len(e.Queues) {
-		return nil, fmt.Errorf("result %T: %w", result, ErrFailed)
+		return nil, fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
 	}
 	return ended, nil
 }
 
-// markerBatch is the control batch by which Kafka's clients know that a transaction has ended: version and type as the key, version and
-// coordinator epoch as the value.
+// markerBatch builds a Kafka transaction marker: a control batch whose key holds the version and type, and whose value
+// holds the version and coordinator epoch.
 func markerBatch(end *TransactionEnd, now int64) message.Batch {
 	kind := uint16(0) // abort
 	if end.Commit {
@@ -153,12 +155,14 @@ func markerBatch(end *TransactionEnd, now int64) message.Batch {
 	})
 }
 
-// Verification says that a transaction's coordinator was asked about a batch that may begin the transaction in its queue.
+// Verification records that the transaction coordinator has verified a batch that may begin the transaction in its
+// queue.
 type Verification = state.Verification
 
-// InTransaction says whether a producer has an open transaction in a queue, so that its next transactional batch belongs to it. If not, the
-// coordinator is to be asked after this, and the answer goes into Append.Verified: asked is what stands in Verification.Asked. A new leader first
-// learns which transactions have ended: one that it took for a later end would make the answer void. Errors are those of Barrier.
+// InTransaction reports whether a producer has an open transaction in a queue, to which its next transactional batch
+// belongs. If not, the caller must then query the coordinator and pass the result in Append.Verified, with checkedAt as
+// Verification.CheckedAt. A new leader first applies its log, because an earlier transaction end that was applied
+// afterwards would invalidate the verification. Errors are those of Barrier.
 func (s *Store) InTransaction(ctx context.Context, q message.Queue, producer int64, epoch int16) (open bool, asked uint64, err error) {
 	if !s.log.Serving() {
 		if err := s.Barrier(ctx); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// transactional is a batch of a producer's transaction.
+// transactional builds a batch of a producer's transaction.
 func transactional(id int64, epoch int16, sequence int32, values ...string) message.Batch {
 	var records []message.Record
 	for _, v := range values {
@@ -20,7 +20,7 @@ func transactional(id int64, epoch int16, sequence int32, values ...string) mess
 	return message.Build(records, message.BuildOptions{Producer: &message.Producer{ID: id, Epoch: epoch, Sequence: sequence}, Transactional: true})
 }
 
-// appendVerified appends a batch of a transaction as a front does whose coordinator knows the transaction.
+// appendVerified appends a transactional batch as a front does after the coordinator has verified it.
 func appendVerified(t *testing.T, s *Store, q message.Queue, b message.Batch) (Appended, error) {
 	t.Helper()
 	a := Append{Queue: q, Batch: b, Keyless: true}
@@ -42,7 +42,7 @@ func TestEndTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	end := TransactionEnd{ProducerID: 7, CoordinatorEpoch: 3, Commit: true}
-	for range 2 { // a coordinator that has had no answer asks again
+	for range 2 { // a coordinator retries if it gets no response
 		got, err := s.EndTransaction(testContext(t), end, []message.Queue{a, missing, b})
 		if err != nil || got[0] != nil || !errors.Is(got[1], ErrUnknownQueue) || got[2] != nil {
 			t.Fatalf("%v, %v", got, err)
@@ -73,8 +73,8 @@ func TestEndTransaction(t *testing.T) {
 	}
 }
 
-// TestTransactionBehindItsCoordinator: where a queue lies in the coordinator's own shard, each decision shares an entry with what follows from it,
-// and what follows is void under another term.
+// TestTransactionInCoordinatorShard checks that for a queue in the coordinator's own shard, each decision shares a log
+// entry with the dependent command, which has no effect in another term.
 func TestTransactionBehindItsCoordinator(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := openStore(t, testConfig(vfs.NewMemory()))

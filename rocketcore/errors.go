@@ -9,79 +9,85 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// Errors of the engine; each is one sentence, wrapped with what it is about. A front maps them to its codes in one place.
+// Errors of the engine. They are wrapped with context, and each front maps them to its error codes in one place.
 var (
-	// ErrUnknownQueue says that this shard holds no such queue: never opened, or deleted.
+	// ErrUnknownQueue means that the queue was never opened on this shard, or was deleted.
 	ErrUnknownQueue = state.ErrUnknownQueue
-	// ErrOffsetOutOfRange says that an offset lies below the queue's start or above its end.
+	// ErrOffsetOutOfRange means that an offset is below the queue's start or above its end.
 	ErrOffsetOutOfRange = state.ErrOffsetOutOfRange
-	// ErrNotFound says that a position names no record that is still kept.
-	ErrNotFound = errors.New("no record is kept at this position")
-	// ErrOutOfOrderSequence says that an idempotent producer's batch does not follow its last one. It was not stored.
-	ErrOutOfOrderSequence = state.ErrOutOfOrderSequence
-	// ErrInvalidProducerEpoch says that a newer incarnation of the producer has written to the queue. Nothing was stored.
-	ErrInvalidProducerEpoch = state.ErrInvalidProducerEpoch
-	// ErrNoTransaction says that a batch belongs to a transaction that has ended, or that its coordinator does not know. Nothing was stored.
-	ErrNoTransaction = state.ErrNoTransaction
-	// ErrOpenTransaction says that a producer with an open transaction in the queue sent a batch that is not part of it. Nothing was stored.
-	ErrOpenTransaction = state.ErrOpenTransaction
-	// ErrFencedCoordinator says that a newer coordinator has ended a transaction of the producer in the queue.
-	ErrFencedCoordinator = state.ErrFencedCoordinator
-	// ErrTooManyTransactions says that as many producers have open transactions as the shard can know. Nothing was stored.
-	ErrTooManyTransactions = state.ErrTooManyTransactions
-	// ErrUnknownProducerID exists for fronts of old protocol versions; the engine accepts an unknown producer's first batch
-	// whatever its sequence (Kafka's ProducerAppendInfo does the same), so it never returns it.
-	ErrUnknownProducerID = errors.New("the queue does not know the producer")
-	// ErrInvalidBatch says that a batch is not one that may be stored here.
-	ErrInvalidBatch = state.ErrInvalidBatch
-	// ErrTooLarge says that a batch, or one item of a command, exceeds its bound. Nothing was stored.
-	ErrTooLarge = errors.New("the batch is larger than the shard accepts")
-	// ErrBusy says that the shard could not take more within the time that a caller may be held up. Nothing was stored.
-	ErrBusy = state.ErrBusy
-	// ErrClosed says that the store is closed. Nothing was stored.
-	ErrClosed = errors.New("the store is closed")
-	// ErrNotLeader says that another replica leads the shard. Nothing was stored.
-	ErrNotLeader = state.ErrNotLeader
-	// ErrNoMajority says that most of the shard's replicas are out of reach. It is ErrNotLeader, too. Nothing was stored.
-	ErrNoMajority error = &majorityError{ErrNotLeader, "in-sync replicas not enough: most nodes with this partition don't answer; start them (duolog doctor names them)"}
-	// ErrMajorityLost is ErrNoMajority for what this replica had written before that: it is ErrUnknownOutcome.
-	ErrMajorityLost error = &majorityError{ErrUnknownOutcome, "in-sync replicas not enough: most nodes with this partition don't answer since this was written here, " +
-		"so it may or may not be stored; start them (duolog doctor names them)"}
-	// ErrUnknownOutcome says that nobody here can tell whether the command was stored.
-	ErrUnknownOutcome = errors.New("the command's outcome is unknown: it may or may not be stored")
-	// ErrCorrupt says that bytes on disk are not those that were written. The error names file and place.
-	ErrCorrupt = raftlog.ErrCorrupt
-	// ErrDiskFull says that writes are refused because the disk is nearly full. A DiskFullError has the figures.
-	ErrDiskFull = errors.New("writes stopped: the data directory is full")
-	// ErrDelayTooLong says that an append's due time lies too far ahead. A DelayError has the figures. Nothing was stored.
-	ErrDelayTooLong = errors.New("the delay is longer than the shard accepts")
-	// ErrNotLent says that a record is not lent to whoever settles it, or not any more.
-	ErrNotLent = state.ErrNotLent
-	// ErrSettled says that a group has settled a record before.
-	ErrSettled = state.ErrSettled
-	// ErrTooManyPrepared says that as many transactional messages wait for a decision as may. A TooManyPreparedError has the figure. Nothing was
+	// ErrNotFound means that no retained record has the position.
+	ErrNotFound = errors.New("no record found at this position")
+	// ErrOutOfOrderSequence means that an idempotent producer's batch does not follow its last one. The batch was not
 	// stored.
+	ErrOutOfOrderSequence = state.ErrOutOfOrderSequence
+	// ErrInvalidProducerEpoch means that the producer has written to the queue with a newer epoch. Nothing was stored.
+	ErrInvalidProducerEpoch = state.ErrInvalidProducerEpoch
+	// ErrNoTransaction means that a batch belongs to a transaction that has ended or is unknown to its coordinator.
+	// Nothing was stored.
+	ErrNoTransaction = state.ErrNoTransaction
+	// ErrOpenTransaction means that a producer with an open transaction in the queue sent a batch outside of it.
+	// Nothing was stored.
+	ErrOpenTransaction = state.ErrOpenTransaction
+	// ErrFencedCoordinator means that a newer coordinator has ended a transaction of the producer in the queue.
+	ErrFencedCoordinator = state.ErrFencedCoordinator
+	// ErrTooManyTransactions means that the shard has reached its limit of producers with open transactions. Nothing
+	// was stored.
+	ErrTooManyTransactions = state.ErrTooManyTransactions
+	// ErrUnknownProducerID exists for fronts that serve old protocol versions. The engine never returns it: like
+	// Kafka's ProducerAppendInfo, it accepts an unknown producer's first batch with any sequence number.
+	ErrUnknownProducerID = errors.New("unknown producer ID")
+	// ErrInvalidBatch means that a batch failed validation.
+	ErrInvalidBatch = state.ErrInvalidBatch
+	// ErrTooLarge means that a batch, or one item of a command, exceeds its size limit. Nothing was stored.
+	ErrTooLarge = errors.New("the batch exceeds the shard's size limit")
+	// ErrBusy means that the shard had no capacity within the maximum wait time. Nothing was stored.
+	ErrBusy = state.ErrBusy
+	// ErrClosed means that the store is closed. Nothing was stored.
+	ErrClosed = errors.New("the store is closed")
+	// ErrNotLeader means that another replica leads the shard. Nothing was stored.
+	ErrNotLeader = state.ErrNotLeader
+	// ErrNoMajority means that a majority of the shard's replicas is unreachable. It wraps ErrNotLeader. Nothing was
+	// stored.
+	ErrNoMajority error = &majorityError{ErrNotLeader, "in-sync replicas not enough: a majority of this partition's replicas is unreachable; start their nodes (duolog doctor lists them)"}
+	// ErrMajorityLost means that the majority became unreachable after this replica wrote the command. It wraps
+	// ErrUnknownOutcome.
+	ErrMajorityLost error = &majorityError{ErrUnknownOutcome, "in-sync replicas not enough: a majority of this partition's replicas became unreachable during the write, so it may or may not be stored; start their nodes (duolog doctor lists them)"}
+	// ErrUnknownOutcome means that this replica cannot determine whether the command was stored.
+	ErrUnknownOutcome = errors.New("the command's outcome is unknown: it may or may not be stored")
+	// ErrCorrupt means that data on disk differs from the data written. The error names the file and byte offset.
+	ErrCorrupt = raftlog.ErrCorrupt
+	// ErrDiskFull means that writes are rejected because the disk is nearly full. DiskFullError has the details.
+	ErrDiskFull = errors.New("writes stopped: the data directory is full")
+	// ErrDelayTooLong means that an append's due time exceeds the maximum delay. DelayError has the details. Nothing
+	// was stored.
+	ErrDelayTooLong = errors.New("the delay exceeds the shard's limit")
+	// ErrNotLeased means that the acknowledging member does not hold the record's lease.
+	ErrNotLent = state.ErrNotLent
+	// ErrAcknowledged means that the group has already acknowledged the record.
+	ErrSettled = state.ErrSettled
+	// ErrTooManyPrepared means that the limit of undecided transactional messages is reached. TooManyPreparedError has
+	// the limit. Nothing was stored.
 	ErrTooManyPrepared = state.ErrTooManyPrepared
-	// ErrNotPrepared says that no transactional message waits at a position, and that none is remembered to have been decided there.
+	// ErrNotPrepared means that a position has neither an undecided transactional message nor a recorded decision.
 	ErrNotPrepared = state.ErrNotPrepared
-	// ErrDecided says that a transactional message was decided before, and otherwise. A DecidedError says how.
+	// ErrDecided means that a transactional message already has a different decision. DecidedError has that decision.
 	ErrDecided = state.ErrDecided
-	// ErrUndecodable says that a command in the log can't be decoded; every replica gives the same answer.
+	// ErrUndecodable means that a command in the log cannot be decoded. Every replica returns the same result.
 	ErrUndecodable = state.ErrUndecodable
-	// ErrUndecodableBatch says that the records of a stored batch can't be had, now or later: they break the format, or expand
-	// beyond message.DefaultLimits. Readers that need records step over it.
+	// ErrUndecodableBatch means that the records of a stored batch can never be decoded: they are malformed or
+	// decompress beyond message.DefaultLimits. Readers that need records skip the batch.
 	ErrUndecodableBatch = errors.New("the batch cannot be decoded")
-	// ErrFailed says that the shard's replica has stopped after a disk failure or a broken invariant.
+	// ErrFailed means that the shard's replica has stopped after a disk failure or a violated invariant.
 	ErrFailed = errors.New("the shard's replica has stopped after a failure")
 )
 
-// TooManyPreparedError is ErrTooManyPrepared in the words that users see.
+// TooManyPreparedError is ErrTooManyPrepared with a message for users.
 type TooManyPreparedError = state.TooManyPreparedError
 
-// DecidedError is ErrDecided with what was decided.
+// DecidedError is ErrDecided with the earlier decision.
 type DecidedError = state.DecidedError
 
-// majorityError is a more exact one of the errors above.
+// majorityError wraps one of the errors above with a more specific message.
 type majorityError struct {
 	error
 	sentence string
@@ -90,9 +96,9 @@ type majorityError struct {
 func (e *majorityError) Error() string { return e.sentence }
 func (e *majorityError) Unwrap() error { return e.error }
 
-// CorruptError is ErrCorrupt with the place.
+// CorruptError is ErrCorrupt with the location.
 type CorruptError struct {
-	File     string // as the file system knows it
+	File     string // path in the file system
 	Position int64  // byte offset in the file
 	Reason   string
 }
@@ -104,14 +110,14 @@ func (e *CorruptError) Error() string {
 // Is makes errors.Is(err, ErrCorrupt) true.
 func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
-// DiskFullError is ErrDiskFull in the words that users see.
+// DiskFullError is ErrDiskFull with a message for users.
 type DiskFullError struct {
 	UsedPercent, LimitPercent int
-	// Reserve is set if the reserve is the limit that was reached, and Free is what is left then.
+	// Reserve is set if the reserve is the limit that was reached. Free is then the remaining space.
 	Free, Reserve int64
-	// Replicas says that the full disks are those of followers that a quorum needs.
+	// Replicas indicates that the full disks belong to followers that a quorum needs.
 	Replicas bool
-	// Reclaimable is how many bytes retention may drop, oldest first; negative if that is not known.
+	// Reclaimable is the number of bytes that retention may delete, oldest first, or negative if unknown.
 	Reclaimable int64
 }
 
@@ -133,7 +139,7 @@ func (e *DiskFullError) Error() string {
 // Is makes errors.Is(err, ErrDiskFull) true.
 func (e *DiskFullError) Is(target error) bool { return target == ErrDiskFull }
 
-// DelayError is ErrDelayTooLong in the words that users see.
+// DelayError is ErrDelayTooLong with a message for users.
 type DelayError struct {
 	Delay, Limit time.Duration
 }
@@ -145,7 +151,7 @@ func (e *DelayError) Error() string {
 // Is makes errors.Is(err, ErrDelayTooLong) true.
 func (e *DelayError) Is(target error) bool { return target == ErrDelayTooLong }
 
-// formatDelay writes whole days as days, and anything else as Go does.
+// formatDelay formats whole days as days, and the remainder as a time.Duration.
 func formatDelay(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d >= day {
@@ -167,7 +173,7 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%d %s", n, units[i])
 }
 
-// fromLog puts the engine's error before the log's.
+// fromLog wraps an error of the log in the corresponding engine error.
 func fromLog(err error) error {
 	switch {
 	case errors.Is(err, raftlog.ErrNoMajority):

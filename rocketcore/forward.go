@@ -10,11 +10,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// What groups have done and coordinators have written may be said at any replica: those commands have no answer but an error,
-// so that the shard's leader can propose them for another replica. Reads need no such detour: after a Barrier every replica
-// knows all that was committed.
+// Any replica accepts offset commits and coordinator changes. These commands return only an error, so the leader can
+// propose them on behalf of another replica. Reads need no forwarding: after a Barrier, every replica has applied all
+// committed entries.
 
-// Forward has the shard's leader store a command; see Store.Accept. An error that wraps ErrNotLeader says that it was not stored.
+// Forward sends a command to the shard's leader; see Store.Accept. An error that wraps ErrNotLeader means that the
+// command was not stored.
 type Forward func(ctx context.Context, kind, version uint8, body []byte) error
 
 const (
@@ -22,13 +23,14 @@ const (
 	forwardPause   = 50 * time.Millisecond
 )
 
-// runAnywhere stores a command without an answer, by way of the leader if this replica does not lead.
+// runAnywhere stores a command that has no result, forwarding it if this replica is not the leader.
 func (s *Store) runAnywhere(ctx context.Context, cmd state.Command) error {
 	c := state.Propose(cmd)
 	return s.settle(ctx, s.propose(c), c)
 }
 
-// settle waits for a command without an answer that was proposed here.
+// waitOrForward waits for a locally proposed command that has no result, and forwards it if this replica is not the
+// leader.
 func (s *Store) settle(ctx context.Context, t *raftlog.Ticket, c raftlog.Command) error {
 	_, err := t.Wait(ctx)
 	if !errors.Is(err, raftlog.ErrNotLeader) || s.cfg.Forward == nil {
@@ -41,7 +43,7 @@ func (s *Store) settle(ctx context.Context, t *raftlog.Ticket, c raftlog.Command
 		if !errors.Is(err, ErrNotLeader) {
 			return err
 		}
-		select { // there is another leader soon
+		select { // wait for a new leader
 		case <-time.After(forwardPause):
 		case <-ctx.Done():
 			return err
@@ -56,10 +58,10 @@ func (s *Store) Accept(ctx context.Context, kind, version uint8, body []byte) er
 	switch kind {
 	case state.KindCommitOffsets, state.KindDeleteOffsets, state.KindCoordinate:
 	default:
-		return fmt.Errorf("%s is not for other replicas to propose: %w", state.Name(kind), ErrUndecodable)
+		return fmt.Errorf("%s commands cannot be forwarded: %w", state.Name(kind), ErrUndecodable)
 	}
 	if len(body) > s.options.Log.CommandBytes {
-		return fmt.Errorf("a command of %d bytes, at most %d: %w", len(body), s.options.Log.CommandBytes, ErrTooLarge)
+		return fmt.Errorf("command of %d bytes exceeds the limit of %d: %w", len(body), s.options.Log.CommandBytes, ErrTooLarge)
 	}
 	_, err := s.propose(raftlog.Command{Kind: kind, Version: version, Body: body}).Wait(ctx)
 	return fromLog(err)

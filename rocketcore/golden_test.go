@@ -14,10 +14,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestGolden holds what replicas and data directories of other versions go by: the bytes of every kind of command, the state hash
-// after each, and the bytes of a checkpoint's records. A log and a checkpoint that an older version wrote must mean the same to this one,
-// and the other way round, so testdata/golden/state.txt changes only by lines that are added. What inspectors say of the same bytes
-// stands in described.txt, and may get better words. What came later has a history, and files, of its own.
+// TestGolden pins the formats that other versions depend on: the bytes of every kind of command, the state hash after
+// each, and the bytes of checkpoint records. Logs and checkpoints must mean the same to older and newer versions, so
+// lines may only be added to testdata/golden/state.txt. The inspectors' output for the same bytes is in described.txt,
+// and its wording may change. Later features have their own histories and files.
 func TestGolden(t *testing.T) {
 	kinds := map[uint8]bool{}
 	golden(t, "", goldenSteps, kinds)
@@ -66,7 +66,7 @@ func golden(t *testing.T, prefix string, steps func(*script) []goldenStep, kinds
 	compareGolden(t, "testdata/golden/"+prefix+"described.txt", described.String())
 }
 
-// records are those of a checkpoint, with the numbers of changes or as nodes of earlier releases know them.
+// records returns a checkpoint's records, with change numbers or in the format of older nodes.
 func (s *script) records(numbered bool) map[string][]byte {
 	s.store.machine.state.Numbers.Known = func() bool { return numbered }
 	f := s.store.machine.Freeze()
@@ -97,7 +97,7 @@ func compareGolden(t *testing.T, file, got string) {
 	}
 }
 
-// goldenResult writes what a command was answered, but for the words of errors.
+// goldenResult formats a command's result, without the text of errors.
 func goldenResult(result any) string {
 	switch r := result.(type) {
 	case nil:
@@ -133,7 +133,7 @@ type goldenStep struct {
 	commands []raftlog.Command
 }
 
-// goldenSteps has every kind of command, and of most of them one that is refused.
+// goldenSteps covers every kind of command, and a rejected case for most kinds.
 func goldenSteps(s *script) (steps []goldenStep) {
 	const start = 1_700_000_000_000
 	now := int64(start)
@@ -239,7 +239,7 @@ func goldenSteps(s *script) (steps []goldenStep) {
 	return steps
 }
 
-// leaseSteps has the commands by which records are lent: most of what may become of a record.
+// leaseSteps covers the lease commands and most state transitions of a record.
 func leaseSteps(*script) (steps []goldenStep) {
 	const start = 1_700_000_000_000
 	now := int64(start)
@@ -277,7 +277,7 @@ func leaseSteps(*script) (steps []goldenStep) {
 		{Group: "g", Queue: a, Offset: 6, Metadata: state.LentMetadata, Lent: true}, {Group: "g", Queue: a, Offset: 4, Rewind: true},
 		{Group: "g", Queue: a, Offset: 6, Metadata: state.LentMetadata, Lent: true},
 	}})
-	// In order of message groups: the second acquisition would overtake the first, the third lets that record wait.
+	// Ordered per message group: the second acquisition would overtake the first, and the third makes that record wait.
 	inOrder := func(holder uint64, from message.Offset, keys ...state.NewKey) state.Command {
 		return &state.Acquire{Group: "fifo", Queue: a, Holder: holder, For: 1000, Times: 2, Limit: 6, Ordered: true, From: from, To: from + message.Offset(len(keys)),
 			New: run(from, uint32(len(keys))), Keys: keys}
@@ -286,7 +286,7 @@ func leaseSteps(*script) (steps []goldenStep) {
 	return steps
 }
 
-// transactionSteps has the commands of Kafka's transactions: some that are taken, and some of all that are refused.
+// transactionSteps covers the commands of Kafka transactions: accepted cases and every kind of rejection.
 func transactionSteps(*script) (steps []goldenStep) {
 	const start = 1_700_000_000_000
 	do := func(commands ...state.Command) {
@@ -318,10 +318,10 @@ func transactionSteps(*script) (steps []goldenStep) {
 		return &c
 	}
 	do(&state.OpenQueues{Queues: []message.Queue{a, b}})
-	do(plain(7, 0, 0, true))                                                                               // nobody was asked
-	do(begin(3, false, 7, 0, 0), plain(7, 0, 2, true), plain(7, 0, 4, false))                              // the last is not part of it
-	do(begin(4, true, 8, 0, 5), begin(4, true, 8, 0, 0), plain(9, 0, 0, false))                            // the first does not begin with 0
-	do(end(TransactionEnd{7, 0, 5, true, false}, -1))                                                      // it has begun
+	do(plain(7, 0, 0, true))                                                                               // not verified
+	do(begin(3, false, 7, 0, 0), plain(7, 0, 2, true), plain(7, 0, 4, false))                              // the last is not transactional
+	do(begin(4, true, 8, 0, 5), begin(4, true, 8, 0, 0), plain(9, 0, 0, false))                            // the first does not start at sequence 0
+	do(end(TransactionEnd{7, 0, 5, true, false}, -1))                                                      // stale: the transaction has begun
 	do(end(TransactionEnd{7, 0, 5, true, false}, 0, -1, -1))                                               // one queue does not exist
 	do(end(TransactionEnd{7, 0, 5, true, false}, -1, -1), end(TransactionEnd{7, 0, 4, true, false}, -1))   // again, and by an older coordinator
 	do(end(TransactionEnd{8, 0, 5, false, true}, 4), end(TransactionEnd{8, 1, 5, false, true}, 4))         // not bumped, bumped
@@ -330,12 +330,12 @@ func transactionSteps(*script) (steps []goldenStep) {
 	do(end(TransactionEnd{10, 2, 6, false, false}, 14))
 	late := end(TransactionEnd{7, 0, 5, true, false}, 12).(*state.EndTransaction)
 	late.Term = 9
-	do(late) // under another leadership
+	do(late) // in another term
 	do(&state.ExpireProducers{Before: start + 1000})
 	return steps
 }
 
-// repairSteps has what only an offline repair writes: a command that takes positions and changes nothing else.
+// repairSteps covers the command that only an offline repair writes: it consumes positions and changes nothing else.
 func repairSteps(*script) []goldenStep {
 	q := testQueue(1, 0)
 	batch := message.Build(make([]message.Record, 2), message.BuildOptions{})

@@ -8,37 +8,38 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// GroupChange is a change of what the shard keeps for groups: a committed offset, or a coordinator's record.
+// GroupChange is a change to the shard's group state: a committed offset or a coordinator record.
 type GroupChange struct {
-	// Number grows from change to change; see FirstNumber. It is the same on every replica.
+	// Number increases with each change; see FirstNumber. It is the same on every replica.
 	Number int64
-	Time   int64 // of the log, ms
-	// Group has committed Offset; of one that was deleted only the queue is there. "" if the change is about a record.
+	Time   int64 // log time, ms
+	// Group is the group that committed Offset, or "" if a record changed. For a deleted offset, only Offset.Queue is
+	// set.
 	Group  string
 	Offset CommittedOffset
 	Record string // the record's key
-	Value  []byte // of the record; it must not be changed
-	Gone   bool   // it was deleted
+	Value  []byte // the record's value; read-only
+	Gone   bool   // the offset or record was deleted
 }
 
-// FirstNumber is the lowest number of a change that is applied at a log time, in ms. So the state needs little more than the time of a change to
-// know its number, and all replicas give the same.
+// FirstNumber returns the lowest number of a change applied at a log time, in ms. Deriving numbers from the time lets
+// the state store little else, and gives all replicas the same numbers.
 func FirstNumber(ms int64) int64 { return state.FirstNumber(ms) }
 
-// recentChanges has the latest changes, in order. They lie in two lists, of which the older one goes when the newer is full.
+// recentChanges holds the latest changes in order, in two lists. The older list is dropped when the newer one is full.
 type recentChanges struct {
-	since        int64 // log time: from then on every change is here
+	since        int64 // log time from which the lists are complete
 	older, newer []GroupChange
 	bytes        int // of the newer list's strings and values
 }
 
-// What one list holds at most.
+// Limits of one list.
 const (
 	maxRecentChanges = 8 << 10
 	maxRecentBytes   = 2 << 20
 )
 
-// restart forgets everything: the state is another one, of this log time.
+// restart clears the lists after the state was replaced by one at log time ms.
 func (r *recentChanges) restart(ms int64) {
 	*r = recentChanges{since: ms + 1}
 }
@@ -61,7 +62,7 @@ func (r *recentChanges) add(ms int64, changes []state.Change) {
 	r.older, r.newer, r.bytes = r.newer, r.older[:0], 0
 }
 
-// from returns the changes from a number on, at most so many.
+// from returns at most limit changes, starting at a number.
 func (r *recentChanges) from(number int64, most int) (found []GroupChange) {
 	number = max(number, FirstNumber(r.since))
 	for _, list := range [][]GroupChange{r.older, r.newer} {
@@ -72,15 +73,15 @@ func (r *recentChanges) from(number int64, most int) (found []GroupChange) {
 	return found
 }
 
-// GroupChanges returns what has changed for groups from a number on, in order, at most so many changes. Every change since a log time is
-// among them; of older ones the state says what came of them (GroupOffsets, States).
+// GroupChanges returns at most limit group changes in order, starting at a number. The history is complete from the log
+// time since; for older changes, only the resulting state is available (GroupOffsets, States).
 func (s *Store) GroupChanges(from int64, most int) (changes []GroupChange, since int64) {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	return s.machine.recent.from(from, most), s.machine.recent.since
 }
 
-// groupChanges stands for the number of a queue where somebody waits for changes.
+// groupChanges is the pseudo queue ID under which waiters for group changes are registered.
 const groupChanges = math.MaxUint64
 
 // WatchGroups is Watch for changes from a number on.

@@ -9,7 +9,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestGroupChangesInOrder: commits, deletions and records come with growing numbers that belong to their times, and wake who waits for them.
+// TestGroupChangesInOrder checks that commits, deletions and records get increasing numbers that match their times, and
+// wake waiters.
 func TestGroupChangesInOrder(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	if err := s.Barrier(testContext(t)); err != nil {
@@ -55,7 +56,7 @@ func TestGroupChangesInOrder(t *testing.T) {
 	}
 }
 
-// TestRecentChangesAreBounded, by number and by bytes, and say since when they are whole.
+// TestRecentChangesAreBounded checks the limits on count and bytes, and the time from which the history is complete.
 func TestRecentChangesAreBounded(t *testing.T) {
 	for name, size := range map[string]int{"many": 1, "large": 64 << 10} {
 		var r recentChanges

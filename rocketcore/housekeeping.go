@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// keepHouse is the goroutine that runs retention, gives segments back and forgets silent producers.
+// housekeepingLoop is the goroutine that runs retention, frees segments and expires idle producers.
 func (s *Store) keepHouse() {
 	retention := newPulse(s.limits.Load().RetentionInterval)
 	defer func() { retention.stop() }()
@@ -37,12 +37,12 @@ func (s *Store) keepHouse() {
 			producers.next()
 		}
 		if err != nil && s.ctx.Err() == nil && !errors.Is(err, ErrNotLeader) {
-			s.logger.Warn("housekeeping failed; it is tried again", "err", err)
+			s.logger.Warn("housekeeping failed, will retry", "err", err)
 		}
 	}
 }
 
-// pulse is a timer that fires at an interval, spread by a tenth so that shards do not work in step.
+// pulse is a periodic timer with 10% jitter, so that shards do not work in lockstep.
 type pulse struct {
 	c        <-chan time.Time
 	timer    *time.Timer
@@ -70,7 +70,7 @@ func (p *pulse) stop() {
 	}
 }
 
-// expireProducers has a leader forget the producers that wrote nothing for Options.ProducerExpiry of log time.
+// expireProducers, on the leader, removes producers that have been idle for Options.ProducerExpiry of log time.
 func (s *Store) expireProducers(ctx context.Context) error {
 	if !s.log.IsLeader() {
 		return nil

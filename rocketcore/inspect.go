@@ -12,20 +12,19 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Description is what some bytes mean, for inspectors: a name, fields in the order of the bytes, and parts with fields of
-// their own.
+// Description is a decoded structure for inspection tools: a name, fields in encoding order, and nested parts.
 type Description = state.Description
 
 // Field is one named value.
 type Field = state.Field
 
-// DescribeCommand explains a command of a shard's log, down to the records if records is true. An error says that the command
-// can't be decoded; every replica answered it with ErrUndecodable.
+// DescribeCommand decodes a command of a shard's log, including its records if records is true. An error means that the
+// command cannot be decoded; every replica applied it with the result ErrUndecodable.
 func DescribeCommand(kind, version uint8, head, body []byte, records bool) (Description, error) {
 	return state.Describe(kind, version, head, body, records)
 }
 
-// DescribeRecord explains a record of a shard's checkpoint.
+// DescribeRecord decodes a record of a shard's checkpoint.
 func DescribeRecord(key, value []byte) (Description, error) {
 	if d, known, err := state.DescribeRecord(key, value); known {
 		return d, err
@@ -41,8 +40,8 @@ func DescribeRecord(key, value []byte) (Description, error) {
 	return Description{Name: "index", Fields: []Field{{Name: "segment", Value: sequence}, {Name: "piece", Value: uint32(n)}, {Name: "from", Value: from}, {Name: "bytes", Value: len(value)}}}, nil
 }
 
-// InspectIndex shows the index files of a shard's directory, every row. The shard should not be running. Damage is told as a
-// field of the file; an error means that the directory can't be read.
+// InspectIndex shows every row of the index files in a shard's directory. The shard should be stopped. Corruption is
+// reported in the output; an error means that the directory cannot be read.
 func InspectIndex(fs vfs.FS, dir string, show func(Description) error) error {
 	id, err := raftlog.Identify(fs, dir)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// InspectCompacted shows what the files of compacted queues have, batch after batch, and their records if records is true. The shard should not
-// be running. Damage is an error that names the file.
+// InspectCompacted shows the batches in the files of compacted queues, including their records if records is true. The
+// shard should be stopped. Corruption is returned as an error that names the file.
 func InspectCompacted(fs vfs.FS, dir string, records bool, show func(Description) error) error {
 	return eachCompacted(fs, dir, func(name string, uid raftlog.UID) error {
 		if err := show(Description{Name: "compacted", Fields: []Field{{Name: "file", Value: name}}}); err != nil {
@@ -63,15 +63,16 @@ func describeCompacted(b *compacted.Batch, records bool) Description {
 	return d
 }
 
-// CompactedReport is what VerifyCompacted found.
+// CompactedReport is the result of VerifyCompacted.
 type CompactedReport struct {
 	Files, Queues           int
 	Batches, Records, Bytes int64
 	Problems                []error
 }
 
-// VerifyCompacted reads the files of compacted queues in a shard's directory and changes nothing: each batch has to be whole, in its place, and
-// what the file says of it. The shard should not be running. Damage is in the report.
+// VerifyCompacted checks the files of compacted queues in a shard's directory without modifying them: each batch must
+// be intact, in order, and consistent with the file's metadata. The shard should be stopped. Corruption is listed in
+// the report.
 func VerifyCompacted(fs vfs.FS, dir string) (r CompactedReport, err error) {
 	queues := map[uint64]bool{}
 	err = eachCompacted(fs, dir, func(name string, uid raftlog.UID) error {

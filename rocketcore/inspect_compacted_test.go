@@ -12,7 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// TestInspectCompacted makes files of a queue's beginning, as compaction does, and has inspectors show them, and say what is damaged.
+// TestInspectCompacted writes compacted files for the start of a queue, and checks that the inspectors show them and
+// report corruption.
 func TestInspectCompacted(t *testing.T) {
 	fs, q := vfs.NewFault(1), testQueue(1, 0)
 	s := openStore(t, testConfig(fs))

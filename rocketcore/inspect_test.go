@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// flat writes a description in one line.
+// flat formats a description on one line.
 func flat(d Description) string {
 	var b strings.Builder
 	b.WriteString(d.Name)
@@ -66,7 +66,7 @@ func TestDescribeCommands(t *testing.T) {
 	}
 }
 
-// stopped is the file system of a store that was filled, closed, and has several segments.
+// stopped returns the file system of a closed store with several segments.
 func stopped(t *testing.T) *vfs.Fault {
 	t.Helper()
 	fs := vfs.NewFault(1)
@@ -138,7 +138,7 @@ func TestInspectors(t *testing.T) {
 	}
 }
 
-// TestVerifyKeys wants files of keys to be compared with the log, and damage in them to be told.
+// TestVerifyKeys checks that key index files are compared with the log and that corruption is reported.
 func TestVerifyKeys(t *testing.T) {
 	fs := vfs.NewFault(1)
 	s, q := openStore(t, testConfig(fs)), testQueue(1, 0)

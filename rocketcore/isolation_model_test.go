@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// bank has producers with transactions over two queues on three replicas: an ordinary queue and a compacted one. Beside it stands what ever
-// was written, and what became of it.
+// transactionModel runs transactional producers over two queues, one ordinary and one compacted, on three replicas. It
+// tracks every record written and its outcome.
 type bank struct {
 	t         *testing.T
 	rng       *rand.Rand
@@ -28,44 +28,44 @@ type bank struct {
 	written   map[message.Queue][]entryOf // by offset
 	start     map[message.Queue]message.Offset
 	producers []*transactor
-	outcomes  [3]int // transactions that went on, committed, aborted, as readers met them
+	outcomes  [3]int // open, committed and aborted transactions seen by readers
 }
 
-// transactor is a producer. Some get a new epoch with each transaction.
+// transactor is a transactional producer. Some bump their epoch with each transaction.
 type transactor struct {
 	id       int64
 	bumps    bool
 	epoch    int16
 	sequence map[message.Queue]int32
-	open     *transactionOf // nil: none
-	asked    uint64         // when the coordinator was asked last
+	open     *transactionOf // nil if there is none
+	asked    uint64         // applied index at the last verification
 }
 
-// transactionOf is a transaction, with the offset in each queue at which it begins, and at which it ended.
+// modelTransaction is a transaction with its first and last offset in each queue.
 type transactionOf struct {
 	producer    int64
 	aborted     bool
 	first, last map[message.Queue]message.Offset
 }
 
-// openAt says whether the transaction is open for a replica that knows a queue up to an offset.
+// openAt reports whether the transaction is open on a replica that has applied a queue up to an offset.
 func (x *transactionOf) openAt(q message.Queue, end message.Offset) bool {
 	first, has := x.first[q]
 	last, ended := x.last[q]
 	return has && first < end && (!ended || last >= end)
 }
 
-// entryOf is a record, or a control batch.
+// modelEntry is a record or a control batch.
 type entryOf struct {
 	key, value string
 	at         message.Position
-	of         *transactionOf // nil: none
+	of         *transactionOf // nil if not transactional
 	control    bool
 }
 
-// TestTransactionModel runs random histories of transactions that are committed, aborted and left open, of late batches and repeated ends, of
-// restarts, power losses, lost index files, leaders, packs, trims and compaction. Whoever reads a replica must see what was committed, all of it, and
-// nothing else.
+// TestTransactionModel runs random histories of committed, aborted and open transactions, with late batches, repeated
+// ends, restarts, power losses, lost index files, leader changes, packs, trims and compaction. A reader of any replica
+// must see exactly the committed records.
 func TestTransactionModel(t *testing.T) {
 	var sum [3]int
 	for seed := range uint64(12) {
@@ -160,7 +160,7 @@ func (w *bank) step() {
 	}
 }
 
-// lead has the leader do something that another one does again.
+// lead runs do on the leader, and retries on the next leader if leadership changes.
 func (w *bank) lead(do func(*Store) error) {
 	w.t.Helper()
 	for {
@@ -174,7 +174,7 @@ func (w *bank) lead(do func(*Store) error) {
 	}
 }
 
-// batch makes a producer's next one.
+// batch builds a producer's next batch.
 func (w *bank) batch(p *transactor, q message.Queue) ([]entryOf, message.Batch) {
 	var entries []entryOf
 	var records []message.Record
@@ -188,7 +188,7 @@ func (w *bank) batch(p *transactor, q message.Queue) ([]entryOf, message.Batch) 
 	})
 }
 
-// write stores a batch of a transaction, and sometimes one of nobody's.
+// write stores a transactional batch, and sometimes a non-transactional one.
 func (w *bank) write(p *transactor) {
 	q := w.queues[w.rng.IntN(2)]
 	if w.rng.IntN(4) == 0 {
@@ -210,7 +210,7 @@ func (w *bank) write(p *transactor) {
 	p.sequence[q] += int32(len(entries))
 }
 
-// append stores a batch, after a question to the coordinator if need be.
+// append stores a batch, after verification by the coordinator if necessary.
 func (w *bank) append(a Append, entries []entryOf) (base message.Offset) {
 	w.lead(func(s *Store) error {
 		a := a
@@ -240,7 +240,7 @@ func (w *bank) append(a Append, entries []entryOf) (base message.Offset) {
 	return base
 }
 
-// end ends a transaction in both queues, and most often says so twice.
+// end ends a transaction in both queues, and usually repeats the request.
 func (w *bank) end(p *transactor) {
 	x := p.open
 	if x == nil {
@@ -278,7 +278,7 @@ func (w *bank) end(p *transactor) {
 	}
 }
 
-// late sends a batch of a transaction that has ended: one for which nobody was asked, or before the end.
+// late sends a batch of an ended transaction, either unverified or verified before the end.
 func (w *bank) late(p *transactor) {
 	if p.open != nil || p.asked == 0 {
 		return
@@ -305,14 +305,14 @@ func (w *bank) trim() {
 	w.start[q] = to
 }
 
-// restart stops a replica, or has its machine lose power, and perhaps its index. Others may go on without it.
+// restart stops a replica, cleanly or by power loss, and may delete its index. The others may advance without it.
 func (w *bank) restart(id raftlog.ReplicaID, s *Store) {
 	w.net.mu.Lock()
 	delete(w.net.stores, id)
 	w.net.mu.Unlock()
 	if w.rng.IntN(2) == 0 {
 		w.disks[id].Crash()
-		_ = s.Close() // its disk is gone
+		_ = s.Close() // the disk has failed
 		w.disks[id] = w.disks[id].Reboot(vfs.RandomLoss(w.rng.Uint64()))
 	} else if err := s.Close(); err != nil {
 		w.t.Fatal(err)
@@ -332,7 +332,7 @@ func (w *bank) restart(id raftlog.ReplicaID, s *Store) {
 	w.net.openOn(w.t, w.disks[id], id, []raftlog.ReplicaID{1, 2, 3})
 }
 
-// check reads a replica in every way, when it has learned all there is.
+// check waits until a replica has caught up, and reads it in every mode.
 func (w *bank) check(s *Store) {
 	if err := s.Log().AwaitApplied(context.Background(), w.net.leader(w.t).Log().Applied()); err != nil {
 		w.t.Fatal(err)
@@ -359,7 +359,8 @@ func (w *bank) check(s *Store) {
 	}
 }
 
-// checkRecords reads what was committed, as a client does, and wants it to be all of it; of a compacted queue, the newest of each key.
+// checkRecords reads committed records as a client does and expects all of them, or the newest of each key in a
+// compacted queue.
 func (w *bank) checkRecords(s *Store, q message.Queue, b Bounds, isolation Isolation, compacted bool) {
 	w.t.Helper()
 	got := map[message.Offset]bool{}
@@ -391,7 +392,7 @@ func (w *bank) checkRecords(s *Store, q message.Queue, b Bounds, isolation Isola
 	}
 }
 
-// shown yields the records that a client shows its application, by the rules of Kafka's.
+// shown returns the offsets that a Kafka client would pass to its application.
 func (w *bank) shown(s *Store, r *ReadResult, from message.Offset) map[message.Offset]bool {
 	w.t.Helper()
 	out, aborted, left := map[message.Offset]bool{}, map[int64]bool{}, r.Aborted
@@ -423,7 +424,8 @@ func (w *bank) shown(s *Store, r *ReadResult, from message.Offset) map[message.O
 	return out
 }
 
-// checkAborted wants the aborted transactions that are named to be those of which the read has something, with their true beginnings.
+// checkAborted checks that a read lists exactly the aborted transactions that overlap it, with the correct first
+// offsets.
 func (w *bank) checkAborted(q message.Queue, from message.Offset, r *ReadResult) {
 	w.t.Helper()
 	want := map[Aborted]bool{}

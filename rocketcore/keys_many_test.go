@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// traces is a message as RocketMQ's clients report what they sent: under the ids of hundreds of messages, its own behind them.
+// traces builds a RocketMQ trace message: its keys are the IDs of hundreds of messages, followed by its own ID.
 func traces(n int) message.Record {
 	ids := make([]string, n)
 	for i := range ids {
@@ -21,8 +21,8 @@ func traces(n int) message.Record {
 	}}
 }
 
-// TestOldFilesOfKeys opens a shard whose files have the first 128 keys of a record. They go on being used, are not taken for damaged,
-// and are complete once they were removed and made again.
+// TestLegacyKeyFiles opens a shard whose key index files have only the first 128 keys of a record. The files stay in
+// use, are not treated as corrupt, and are complete after they are deleted and rebuilt.
 func TestOldFilesOfKeys(t *testing.T) {
 	fs := vfs.NewFault(1)
 	s, q := openStore(t, testConfig(fs)), testQueue(1, 0)

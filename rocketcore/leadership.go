@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Leadership says under which term this replica leads the shard as far as it knows; false if it does not lead.
+// Leadership returns the term in which this replica believes it leads the shard. leads is false on a follower.
 func (s *Store) Leadership() (term uint64, leads bool) {
 	if !s.log.IsLeader() {
 		return 0, false
@@ -19,29 +19,30 @@ func (s *Store) Leadership() (term uint64, leads bool) {
 	return uint64(t), true
 }
 
-// Lead calls f in each term in which this replica serves as the shard's leader. The context of f ends with that leadership. After f has
-// returned, it is called again in the next such term, never twice at a time. Lead returns when ctx ends or the replica stops.
+// Lead calls f once for each term in which this replica serves as the shard's leader, never concurrently. The context
+// of f is canceled when that leadership is lost. Lead returns when ctx is done or the replica stops.
 func (s *Store) Lead(ctx context.Context, f func(ctx context.Context, term uint64)) {
 	s.log.Lead(ctx, func(ctx context.Context, term raftlog.Term) { f(ctx, uint64(term)) })
 }
 
-// HasLeader says that this replica leads the shard, or has heard lately from the one that does: what it has applied is no older
-// than its way to the leader is long.
+// HasLeader reports whether this replica leads the shard or has recently heard from the leader. If so, its applied
+// state lags only by the replication latency.
 func (s *Store) HasLeader() bool {
 	leader, _ := s.log.Leader()
 	return leader != 0
 }
 
-// CatchesUp says that this replica's log goes on behind what was applied of it: an offset beyond a queue's end may be on its way.
+// CatchesUp reports whether this replica's log has unapplied entries, in which case an offset beyond a queue's end may
+// exist soon.
 func (s *Store) CatchesUp() bool { return s.log.Last() > s.log.Applied() }
 
-// inStep is how many entries a replica's log may be behind for Holders to name it.
+// inStep is the maximum lag, in entries, of a replica that Holders returns.
 const inStep = 100
 
-// Holders are the raft ids of the other replicas that keep up with this one and whose log has all of a queue below an offset, the
-// most advanced first. There are none where this replica does not lead the shard.
+// Holders returns the raft IDs of the other replicas that are in sync and have all of a queue below an offset, the most
+// advanced first. It returns none if this replica is not the leader.
 func (s *Store) Holders(q message.Queue, below message.Offset) (holders []uint64, err error) {
-	var last raftlog.Index // of what was stored below the offset
+	var last raftlog.Index // entry of the last batch below the offset
 	err = s.withView(q, func(v *view) error {
 		if last = 0; below <= v.start {
 			return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestHolders: a leader names the replicas that have what a reader has, and not one that has fallen behind; that one notices that it
-// hears from nobody.
+// TestHolders checks that the leader lists the replicas that have a reader's offsets, but not a lagging one, and that
+// the lagging replica detects that it has no leader.
 func TestHolders(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx := context.Background()
@@ -36,7 +36,7 @@ func TestHolders(t *testing.T) {
 				if is() {
 					return
 				}
-				<-time.After(100 * time.Millisecond) // of the bubble's time
+				<-time.After(100 * time.Millisecond) // virtual time
 			}
 			t.Fatalf("%s: that did not come about", what)
 		}
@@ -60,7 +60,7 @@ func TestHolders(t *testing.T) {
 		}
 
 		n.mu.Lock()
-		delete(n.stores, far) // it hears nothing any more
+		delete(n.stores, far) // isolate the replica
 		n.mu.Unlock()
 		fill(1)
 		if got := holders(11); got != fmt.Sprint([]raftlog.ReplicaID{near}) {

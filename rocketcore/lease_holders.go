@@ -7,21 +7,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// holderNames remembers which member made an acquisition, for operators. The log has only the holder's number, so a new leader does not know who has
-// the records that its predecessor lent.
+// holderNames maps acquisitions to member names, for operators. The log stores only the holder ID, so a new leader does
+// not know the names for leases that its predecessor granted.
 type holderNames struct {
-	mu  sync.Mutex   // taken before the machine's
-	all []holderName // guarded by mu; a queue
+	mu  sync.Mutex   // locked before machine.mu
+	all []holderName // guarded by mu; FIFO
 }
 
 type holderName struct {
 	key     state.OffsetKey
 	holder  uint64
 	member  string
-	records []state.LentRecord // that it may still have
+	records []state.LentRecord // that the member may still hold
 }
 
-// nameHolder remembers an acquisition. Each call checks the two oldest ones, so that memory follows what is out and no call takes long.
+// nameHolder records an acquisition. Each call also checks the two oldest entries, so memory stays proportional to the
+// in-flight records and every call is fast.
 func (s *Store) nameHolder(fresh holderName) {
 	n, m := &s.holders, s.machine
 	n.mu.Lock()
@@ -42,16 +43,16 @@ func (s *Store) nameHolder(fresh holderName) {
 	n.all = append(n.all, fresh)
 }
 
-// LeaseHolder is a member of a group with the records that it has of a queue.
+// LeaseHolder is a group member and the records of a queue that it holds.
 type LeaseHolder struct {
-	Member  string // "": an earlier leader lent them
+	Member  string // empty if an earlier leader granted the leases
 	Records int
 	First   message.Offset
-	Since   int64 // when it got the one that it has had longest, ms
-	Times   int   // the highest delivery count among them
+	Since   int64 // start of the oldest lease, ms
+	Times   int   // the highest delivery count of the records
 }
 
-// LeaseHolders lists who has the first maxCounted records that a group has not settled in a queue, in order of offsets.
+// LeaseHolders lists the holders of a group's first maxCounted unacknowledged records in a queue, in offset order.
 func (s *Store) LeaseHolders(group string, queue message.Queue) (holders []LeaseHolder) {
 	k, names := state.OffsetKey{Group: group, Queue: queue}, map[uint64]string{}
 	s.holders.mu.Lock()

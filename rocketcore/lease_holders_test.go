@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestLeaseHolders: the name of a member that hangs outlasts many later acquisitions, whose names are forgotten when they are settled.
+// TestLeaseHolders checks that a stalled member's name survives many later acquisitions, whose names are dropped once
+// they are acknowledged.
 func TestLeaseHolders(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newLibrary(t, 1, InjectedFaults{})

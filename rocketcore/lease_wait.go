@@ -9,20 +9,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// LeaseWaiter waits until a member of a group may be lent something of any of several queues. It is for one wait of one goroutine.
+// LeaseWaiter waits until a group member can acquire records from any of several queues. It serves a single wait of one
+// goroutine.
 type LeaseWaiter struct {
 	changed notify.Signal
 	watches []*leaseWatch
 	lapses  []*time.Timer
 }
 
-// NewLeaseWaiter returns one that watches nothing yet.
+// NewLeaseWaiter returns a LeaseWaiter without queues.
 func NewLeaseWaiter() *LeaseWaiter { return &LeaseWaiter{changed: notify.NewSignal()} }
 
-// acquirePause is the time until the next try if a record is free and an acquisition did not get it: another one was faster.
+// acquirePause is the retry delay when a record is available but a concurrent acquisition took it first.
 const acquirePause = 20 * time.Millisecond
 
-// Watch adds the queue of an acquisition that has found nothing. It reads Group, Queue, Begin, Ordered, ByMessageGroup, Limit and Uncommitted.
+// Watch adds the queue of an acquisition that returned no records. It reads Group, Queue, Begin, Ordered,
+// ByMessageGroup, Limit and Uncommitted.
 func (w *LeaseWaiter) Watch(s *Store, a *Acquisition) {
 	watch := &leaseWatch{}
 	w.watches = append(w.watches, watch)
@@ -35,7 +37,7 @@ func (w *LeaseWaiter) Watch(s *Store, a *Acquisition) {
 	}
 }
 
-// Ready receives when another try may find something.
+// Ready receives a value when a retry may find records.
 func (w *LeaseWaiter) Ready() <-chan struct{} { return w.changed }
 
 // Stop ends the wait. It must be called.
@@ -49,27 +51,27 @@ func (w *LeaseWaiter) Stop() {
 	}
 }
 
-// leaseWatch waits until members of a group may be lent something of a queue.
+// leaseWatch waits until members of a group can acquire records of a queue.
 type leaseWatch struct {
 	arrivals Watch
 	key      state.OffsetKey
 	signal   notify.Signal
-	blocked  bool // guarded by the watches' mu: until somebody settles something
+	blocked  bool // waiting for an acknowledgement; guarded by watches.mu
 	watches  *leaseWatches
 }
 
-// leaseWatches are those of a store.
+// leaseWatches holds the lease watches of a store.
 type leaseWatches struct {
 	mu  sync.Mutex
 	all map[state.OffsetKey]map[*leaseWatch]struct{} // guarded by mu
 }
 
-// watchLeases has changed notified when an acquisition with these properties may find more than one that has found nothing. Due is when records come
-// back by themselves, by Store.Now; 0: none do.
+// watchLeases notifies changed when a retry of an empty acquisition may find records. due is the earliest lease expiry
+// by Store.Now, or 0 if there is none.
 func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
 	w.key, w.signal, w.watches = state.OffsetKey{Group: a.Group, Queue: a.Queue}, changed, &s.lendable
 	s.lendable.add(w)
-	next, closed, waits := a.Begin, false, false // for new records; for somebody to settle one
+	next, closed, waits := a.Begin, false, false // closed: no new records; waits: for an acknowledgement
 	m, now := s.machine, s.Now()
 	m.mu.RLock()
 	if q := m.state.LeasedQueues.Get(w.key); q != nil {
@@ -94,7 +96,7 @@ func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition
 	return due
 }
 
-// dueInOrder is when the first record comes back that is out, or since when one is free whose key is not held.
+// dueInOrder returns the earliest expiry among in-flight records and available records whose key is not held.
 func (a *Acquisition) dueInOrder(leases *state.Leases, q *state.LeasedQueue, held *state.Held, now int64) int64 {
 	due := int64(math.MaxInt64)
 	for _, l := range leases.Of(q) {
@@ -105,7 +107,7 @@ func (a *Acquisition) dueInOrder(leases *state.Leases, q *state.LeasedQueue, hel
 	return due
 }
 
-// add has a watch told of everything until it is known what it waits for.
+// add registers a watch. It receives every notification until unblock is called.
 func (l *leaseWatches) add(w *leaseWatch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,7 +135,8 @@ func (l *leaseWatches) remove(w *leaseWatch) {
 	}
 }
 
-// notify tells who waits for a queue that something was settled, or that something came back, which concerns all.
+// notify wakes the blocked watches of a queue after an acknowledgement, or all its watches if records were released
+// (back).
 func (l *leaseWatches) notify(k state.OffsetKey, back bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

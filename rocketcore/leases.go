@@ -9,24 +9,26 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// LentQueue is how a group stands in a queue whose records are lent to its members.
+// LeaseProgress is a group's progress in a queue that it consumes through leases.
 type LentQueue struct {
 	Group string
 	Queue message.Queue
-	// Settled is how far the group has settled all, and Next the first record that was never lent. Out is how many between them are not settled.
+	// Acknowledged is the offset below which all records are acknowledged, and Next is the first offset never
+	// delivered. InFlight is the number of unacknowledged records between them.
 	Settled, Next message.Offset
 	Out           int
-	// Since is when the first of those was lent last, and Times how often; 0: there is none. Waiting is how many may be lent again now, told by
-	// LentQueues.
+	// Since is the last delivery time of the first unacknowledged record, and DeliveryCount is its delivery count; both
+	// are 0 if there is none. Waiting is the number of records available for redelivery; only ListLeaseProgress sets
+	// it.
 	Since   int64
 	Times   int
 	Waiting int
-	// Acquired is when records were lent last, ms, and Holder to whom.
+	// Acquired is the time of the last acquisition in ms, and Holder is its holder.
 	Acquired int64
 	Holder   uint64
 }
 
-// LentQueue returns how a group stands in a queue; false if its members were lent nothing there.
+// LeaseProgress returns a group's progress in a queue, or false if the group has never acquired records there.
 func (s *Store) LentQueue(group string, q message.Queue) (LentQueue, bool) {
 	m, k := s.machine, state.OffsetKey{Group: group, Queue: q}
 	m.mu.RLock()
@@ -37,7 +39,8 @@ func (s *Store) LentQueue(group string, q message.Queue) (LentQueue, bool) {
 	return LentQueue{}, false
 }
 
-// LentTimes says how often a record was lent to members of a group that has not settled it; false if it has, or was never lent it.
+// DeliveryCount returns the delivery count of an unacknowledged record. open is false if the group has acknowledged or
+// never acquired the record.
 func (s *Store) LentTimes(group string, q message.Queue, at message.Offset) (times int, open bool) {
 	m := s.machine
 	m.mu.RLock()
@@ -50,7 +53,7 @@ func (s *Store) LentTimes(group string, q message.Queue, at message.Offset) (tim
 	return 0, false
 }
 
-// LentQueues lists those of a group or, if that is "", of all, in no order.
+// ListLeaseProgress lists the progress of a group, or of all groups if group is "", in no particular order.
 func (s *Store) LentQueues(group string) (all []LentQueue) {
 	m, now := s.machine, s.Now()
 	m.mu.RLock()
@@ -65,7 +68,7 @@ func (s *Store) LentQueues(group string) (all []LentQueue) {
 	return all
 }
 
-// maxCounted bounds what one look at a queue's leases holds up apply for.
+// maxCounted limits one scan of a queue's leases, because the scan blocks apply.
 const maxCounted = 10_000
 
 func (m *machine) lentQueue(k state.OffsetKey, q *state.LeasedQueue) LentQueue {
@@ -80,7 +83,8 @@ func (m *machine) lentQueue(k state.OffsetKey, q *state.LeasedQueue) LentQueue {
 	return out
 }
 
-// acquisitions lets one acquisition after the other look for records of a queue for a group: those that look at the same time find the same.
+// acquisitions serializes the acquisitions of a group in a queue, because concurrent ones would select the same
+// records.
 type acquisitions struct {
 	mu      sync.Mutex
 	running map[state.OffsetKey]*turn // guarded by mu
@@ -88,10 +92,10 @@ type acquisitions struct {
 
 type turn struct {
 	token chan struct{}
-	users int // guarded by mu: who has it, or waits for it
+	users int // guarded by mu; the holder and the waiters
 }
 
-// enter waits for its turn, and returns what ends it.
+// enter waits for the caller's turn and returns the function that ends it.
 func (a *acquisitions) enter(ctx context.Context, k state.OffsetKey, try bool) (leave func(), err error) {
 	a.mu.Lock()
 	t := a.running[k]
@@ -104,7 +108,7 @@ func (a *acquisitions) enter(ctx context.Context, k state.OffsetKey, try bool) (
 		a.running[k] = t
 	case try:
 		a.mu.Unlock()
-		return nil, fmt.Errorf("another member of group %q acquires records: %w", k.Group, ErrBusy)
+		return nil, fmt.Errorf("another member of group %q is acquiring records: %w", k.Group, ErrBusy)
 	}
 	t.users++
 	a.mu.Unlock()
@@ -124,14 +128,14 @@ func (a *acquisitions) enter(ctx context.Context, k state.OffsetKey, try bool) (
 	}
 }
 
-// OpenLease is a record that a group was lent and has not settled.
+// OpenLease is a record that a group has acquired and not acknowledged.
 type OpenLease struct {
 	Offset message.Offset
-	Holder uint64 // who has it, or had it last; 0: who has given it back
-	Times  int    // it was lent
+	Holder uint64 // current or last holder; 0 if released
+	Times  int    // deliveries so far
 }
 
-// OpenLeases lists what a group has not settled of a queue, from one offset to another, in order.
+// OpenLeases lists a group's unacknowledged records in a queue from offset first to last, in order.
 func (s *Store) OpenLeases(group string, q message.Queue, first, last message.Offset) (open []OpenLease) {
 	m := s.machine
 	m.mu.RLock()

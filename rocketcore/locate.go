@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Lookup finds the batch that holds the record at p, if it was committed, and the record's number among those that the batch had when it was stored: its offset is
-// the batch's first one and that number. Errors: ErrNotFound, ErrCorrupt.
+// Lookup finds the batch that holds the committed record at p, and the record's ordinal in the batch as originally
+// stored. The record's offset is the batch's base offset plus the ordinal. Errors: ErrNotFound, ErrCorrupt.
 func (s *Store) Lookup(p message.Position) (f Found, ordinal int, err error) {
 	for {
 		var passed bool
@@ -34,8 +34,8 @@ func (s *Store) Lookup(p message.Position) (f Found, ordinal int, err error) {
 	return f, ordinal, nil
 }
 
-// lookup is one attempt. Passed says that it failed because the log's beginning passed p, or a snapshot replaced the log, while
-// it looked: the next attempt finds p, or finds it gone.
+// lookup is one attempt of Lookup. passed reports that it failed because retention passed p, or a snapshot replaced the
+// log, during the attempt. The next attempt then finds p or reports it as deleted.
 func (s *Store) lookup(p message.Position) (f Found, ordinal int, passed bool, err error) {
 	if !p.Valid() || p.Index() > s.machine.appliedIndex() {
 		return Found{}, 0, false, ErrNotFound
@@ -61,8 +61,8 @@ func (s *Store) lookup(p message.Position) (f Found, ordinal int, passed bool, e
 	return f, ordinal, err != nil && s.machine.moved(&v, offset), err
 }
 
-// queueAt reads the entry of the log and finds the queue that the record at p was meant for. An entry whose segment is gone
-// is not found.
+// queueAt reads the log entry of p and returns the record's target queue. ok is false if the entry's segment was
+// deleted.
 func (s *Store) queueAt(p message.Position) (q message.Queue, segment uint64, ok bool, err error) {
 	if segments := s.reader.Segments(); len(segments) == 0 || uint64(segments[0].First) > p.Index() {
 		return q, 0, false, nil
@@ -112,9 +112,9 @@ func (s *Store) entryAt(v *view, segment uint64, p message.Position) (place, boo
 	return place{}, false, nil
 }
 
-// Resolve is Lookup for the positions that senders were told. It also finds what had no offset when it was stored: a delayed
-// batch or a transactional message that still waits, with BaseOffset -1, or the place in its queue where it was delivered since. What was
-// recalled, rolled back, or is kept no more is not found.
+// Resolve is Lookup for positions returned to producers. It also finds batches that had no offset when they were
+// stored: a waiting delayed batch or transactional message (with BaseOffset -1), or its location in the queue if it has
+// been delivered. Recalled, rolled-back and deleted batches are not found.
 func (s *Store) Resolve(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
 	f, ordinal, err = s.Lookup(p)
 	if !errors.Is(err, ErrNotFound) || !p.Valid() || p.Index() > s.machine.appliedIndex() {
@@ -142,7 +142,7 @@ func (s *Store) Resolve(ctx context.Context, p message.Position) (f Found, ordin
 	return s.Lookup(at + message.Position(ordinal))
 }
 
-// hiddenAt finds the batch without an offset that has the record at p, and the queue for which it was stored.
+// hiddenAt finds the hidden batch (one without offsets) that holds the record at p, and its target queue.
 func (s *Store) hiddenAt(p message.Position) (q message.Queue, row index.Hidden, ok bool, err error) {
 	e, err := s.reader.ReadEntry(raftlog.Index(p.Index()))
 	if errors.Is(err, raftlog.ErrCompacted) {
@@ -162,7 +162,8 @@ func (s *Store) hiddenAt(p message.Position) (q message.Queue, row index.Hidden,
 	return q, row, false, nil
 }
 
-// deliveredAt finds where a hidden batch was given its offsets. It looks from when that can have been on.
+// deliveredAt finds the position at which a hidden batch received its offsets. The search starts at the batch's due
+// time.
 func (s *Store) deliveredAt(ctx context.Context, k index.HiddenKey) (at message.Position, ok bool, err error) {
 	leaves := s.machine.index.Leaves()
 	first := 0
@@ -176,7 +177,7 @@ func (s *Store) deliveredAt(ctx context.Context, k index.HiddenKey) (at message.
 		}
 		usual++
 	}
-	for _, part := range [][]index.Leaf{leaves[usual:], leaves[first:usual]} { // the second has what was asked for before its time
+	for _, part := range [][]index.Leaf{leaves[usual:], leaves[first:usual]} { // the second part covers early deliveries
 		for _, l := range part {
 			if ctx.Err() != nil {
 				return 0, false, context.Cause(ctx)
@@ -195,7 +196,7 @@ func (s *Store) deliveredAt(ctx context.Context, k index.HiddenKey) (at message.
 	return 0, false, nil
 }
 
-// sequenceAt is the number of the segment that has an entry of the log; 0 if none has.
+// sequenceAt returns the number of the segment that holds a log entry, or 0 if none does.
 func (s *Store) sequenceAt(entry uint64) uint64 {
 	if l, ok := s.machine.index.LeafAt(entry); ok {
 		return l.Sequence()

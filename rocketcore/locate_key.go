@@ -17,13 +17,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// FindOptions bound a search by key.
+// FindOptions limits a search by key.
 type FindOptions struct {
-	// Begin and End are the times, in ms of the log's clock and both included, between which a record was stored. End 0: no end.
+	// Begin and End are the inclusive range of store times, in ms of log time. An End of 0 means unbounded.
 	Begin, End int64
-	// Max bounds the records; 0: 64, which is RocketMQ's maxMsgsNumBatch. It is capped at 1024.
+	// Max is the maximum number of records, at most 1024. The default is 64, RocketMQ's maxMsgsNumBatch.
 	Max int
-	// MaxBytes bounds the sum of their keys, values and headers, but one record is always allowed; 0: 16 MiB.
+	// MaxBytes limits the total size of keys, values and headers, but one record is always allowed. The default is 16
+	// MiB.
 	MaxBytes int
 }
 
@@ -31,33 +32,33 @@ const (
 	defaultFindMax   = 64
 	mostFindMax      = 1024
 	defaultFindBytes = 16 << 20
-	// findBatches bounds the batches that one search reads: rows that lead to nothing must not make it endless.
+	// findBatches limits the batches that one search reads, so that false index hits cannot make it endless.
 	findBatches = 4096
 )
 
 // Match is a record that was found.
 type Match struct {
-	// Batch is what the record stands in, without the batch's own bytes.
+	// Batch describes the record's batch, without the batch's bytes.
 	Batch  Found
 	Offset message.Offset
 	Record message.Record
 }
 
-// Position is the record's.
+// Position returns the record's position.
 func (m *Match) Position() message.Position {
 	return m.Batch.Position + message.Position(m.Record.OffsetDelta)
 }
 
-// FindByKey finds records of a topic by a key, the latest first: by the key of a record as a whole or by one of its parts
-// between blanks, by a part of its KEYS header, or by its UNIQ_KEY header. So it finds what either protocol wrote. All that
-// was applied here at the time of the call is looked at. It waits, until ctx ends, for keys that are not gathered yet.
+// FindByKey finds records of a topic by key, newest first. It matches the whole record key, its space-separated parts,
+// the parts of the KEYS header, and the UNIQ_KEY header, so it finds records of both protocols. It covers every entry
+// applied on this replica at the time of the call, and waits until their keys are indexed or ctx is done.
 //
-// Errors: that of ctx, ErrClosed, ErrFailed, ErrCorrupt if there is nothing but records that are damaged.
+// Errors: ctx's error, ErrClosed, ErrFailed, and ErrCorrupt if the only candidates are corrupt.
 func (s *Store) FindByKey(ctx context.Context, topic message.TopicID, key string, o FindOptions) ([]Match, error) {
 	return s.find(ctx, topic, key, false, o)
 }
 
-// FindByUniqueID is FindByKey for the ids that RocketMQ clients give their messages (UNIQ_KEY) alone.
+// FindByUniqueID is FindByKey restricted to the message IDs that RocketMQ clients assign (UNIQ_KEY).
 func (s *Store) FindByUniqueID(ctx context.Context, topic message.TopicID, id string, o FindOptions) ([]Match, error) {
 	return s.find(ctx, topic, id, true, o)
 }
@@ -70,7 +71,7 @@ func (s *Store) find(ctx context.Context, topic message.TopicID, key string, uni
 	if o.MaxBytes <= 0 {
 		o.MaxBytes = defaultFindBytes
 	}
-	if o.End == math.MaxInt64 { // as clients say that there is none
+	if o.End == math.MaxInt64 { // clients send this for "unbounded"
 		o.End = 0
 	}
 	s.counters.finds.Inc()
@@ -79,7 +80,7 @@ func (s *Store) find(ctx context.Context, topic message.TopicID, key string, uni
 		incarnation, applied := s.machine.incarnation, s.machine.state.Applied
 		s.machine.mu.RUnlock()
 		if err := s.keys.CatchUp(ctx, applied); err != nil {
-			return nil, fmt.Errorf("the keys that were written last are not gathered yet, %s: %w", s.keys.Progress(), fromLog(err))
+			return nil, fmt.Errorf("the latest keys are not indexed yet, %s: %w", s.keys.Progress(), fromLog(err))
 		}
 		f := finder{store: s, ctx: ctx, topic: topic, key: key, unique: unique, options: o, applied: applied, views: map[int32]*view{}}
 		err := f.all()
@@ -102,7 +103,7 @@ func (s *Store) find(ctx context.Context, topic message.TopicID, key string, uni
 	}
 }
 
-// Applied is the position behind everything that searches and reads see, and the log's time there, in ms.
+// Applied returns the position after the last entry visible to searches and reads, and its log time in ms.
 func (s *Store) Applied() (message.Position, int64) {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
@@ -123,10 +124,10 @@ type finder struct {
 	found   []Match
 	bytes   int
 	batches int
-	damaged error // the first that was passed over
+	damaged error // first error of a skipped batch
 }
 
-// all looks at the segments, the newest first.
+// all searches the segments, newest first.
 func (f *finder) all() error {
 	s := f.store
 	leaderships := s.machine.leaderships()
@@ -134,7 +135,7 @@ func (f *finder) all() error {
 		if g.Last < g.First || uint64(g.First) > f.applied {
 			continue
 		}
-		// What apply made of a first leader's clock may be ahead of what the log says.
+		// The applied time, corrected for the first leader's clock, may be later than the time in the log.
 		if last := max(g.LastTime, leaderships.At(uint64(g.Last)).Time); g.Closed && g.LastTime > 0 && last < f.options.Begin {
 			continue
 		}
@@ -149,7 +150,7 @@ func (f *finder) all() error {
 	return nil
 }
 
-// segment looks at what a segment has.
+// segment searches one segment.
 func (f *finder) segment(g *raftlog.SegmentInfo) (more bool, err error) {
 	before := f.applied + 1
 	if f.options.End > 0 {
@@ -167,7 +168,7 @@ func (f *finder) segment(g *raftlog.SegmentInfo) (more bool, err error) {
 	})
 }
 
-// visit looks at a batch that may have the key. It returns false when there is enough.
+// visit checks a batch that may have the key. It returns false when a limit is reached.
 func (f *finder) visit(sequence uint64, queue int32, p message.Position) (more bool, err error) {
 	v, err := f.view(queue)
 	if v == nil || err != nil {
@@ -175,7 +176,7 @@ func (f *finder) visit(sequence uint64, queue int32, p message.Position) (more b
 	}
 	at, ok, err := f.store.entryAt(v, sequence, p)
 	if err != nil || !ok || at.End() <= int64(v.logged) {
-		return err == nil, err // it was not stored, or is not kept there
+		return err == nil, err // not stored, or no longer in the log
 	}
 	if err := f.ctx.Err(); err != nil {
 		return false, err
@@ -195,7 +196,7 @@ func (f *finder) visit(sequence uint64, queue int32, p message.Position) (more b
 	return true, nil
 }
 
-// pass remembers what was passed over.
+// pass records the error of a skipped batch.
 func (f *finder) pass(err error) {
 	if f.damaged == nil {
 		f.damaged = err
@@ -218,7 +219,7 @@ func (f *finder) view(number int32) (*view, error) {
 	return &v, nil
 }
 
-// batch takes the records that have the key, the latest first, as far as there is room.
+// batch collects the matching records of a batch, newest first, up to the limits.
 func (f *finder) batch(v *view, b *Found) (more bool, err error) {
 	if b.Time < f.options.Begin {
 		return false, nil // all others are older
@@ -236,7 +237,7 @@ func (f *finder) batch(v *view, b *Found) (more bool, err error) {
 		if !r.HasKey(f.key, f.unique) {
 			return true
 		}
-		if len(own) == f.options.Max { // the latest count
+		if len(own) == f.options.Max { // keep the newest
 			own = append(own[:0], own[1:]...)
 		}
 		kept := *r
@@ -267,8 +268,8 @@ func recordBytes(r *message.Record) int {
 	return n
 }
 
-// dropStaleKeys removes the files of keys of a log that a copy has replaced: its segments had the same numbers, but
-// may have held fewer batches. It must run before the index records the new log.
+// dropStaleKeys removes the key index files of a log that a snapshot has replaced: its segments had the same numbers,
+// but may have held fewer batches. It must run before the index records the new log.
 func (s *Store) dropStaleKeys() error {
 	owner, err := s.machine.index.Owner()
 	if err != nil || owner == "" || owner == s.reader.Files().Path("") {
@@ -288,15 +289,15 @@ func (s *Store) openKeys() (err error) {
 	return err
 }
 
-// keysApplied says how far the log is applied.
+// keysApplied reports the apply progress to the key index.
 func (m *machine) keysApplied() keyindex.Applied {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return keyindex.Applied{Entry: m.state.Applied, Keyed: m.keyed, Restored: m.covered, Incarnation: m.incarnation}
 }
 
-// eachBatch visits the batches that some entries of the log bring to their queues, in order: what they store, and what was stored before
-// and is delivered by them. Each is valid until visit returns.
+// eachBatch visits, in order, the batches that a range of log entries adds to queues: appended batches and delivered
+// hidden batches. Each batch is valid until visit returns.
 func (s *Store) eachBatch(from, to uint64, visit func(*keyindex.Batch) error) error {
 	leaderships := s.machine.leaderships()
 	var found keyindex.Batch
@@ -310,10 +311,10 @@ func (s *Store) eachBatch(from, to uint64, visit func(*keyindex.Batch) error) er
 			case b.Delivers != nil:
 				batch, err := s.hiddenBatch(b.Delivers)
 				if _, corrupt := errors.AsType[*CorruptError](err); corrupt {
-					return err // its keys are gathered after the repair
+					return err // its keys are indexed after the repair
 				}
 				if errors.Is(err, ErrCorrupt) || index.IsGone(err) {
-					continue // one whose bytes are gone has been trimmed since
+					continue // a batch whose bytes are missing has since been trimmed
 				}
 				if err != nil {
 					return err

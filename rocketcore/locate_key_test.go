@@ -40,7 +40,7 @@ func batchWithKeys(codec message.Codec, records ...message.Record) message.Batch
 	return message.Build(records, message.BuildOptions{Codec: codec})
 }
 
-// values shows matches as "queue:offset=value".
+// values formats matches as "queue:offset=value".
 func values(found []Match) string {
 	var out []string
 	for _, m := range found {
@@ -167,7 +167,7 @@ func TestFindByTime(t *testing.T) {
 	}
 }
 
-// settleKeys gathers all that was applied.
+// settleKeys waits until the keys of all applied entries are indexed.
 func (s *Store) settleKeys(t testing.TB) {
 	t.Helper()
 	if err := s.keys.CatchUp(testContext(t), s.machine.appliedIndex()); err != nil {
@@ -175,7 +175,7 @@ func (s *Store) settleKeys(t testing.TB) {
 	}
 }
 
-// TestAMissReadsFiltersAlone asks many segments for keys that are not there.
+// TestKeyMissReadsOnlyFilters searches many segments for absent keys.
 func TestAMissReadsFiltersAlone(t *testing.T) {
 	cfg := testConfig(vfs.NewMemory())
 	cfg.Metrics = metrics.New()
@@ -201,7 +201,7 @@ func TestAMissReadsFiltersAlone(t *testing.T) {
 	if n := counted(t, cfg.Metrics, "duolog_core_find_filter_reads_total"); n != float64(misses*closed) || closed < 4 {
 		t.Errorf("%v blocks of filters were read in %d segments", n, closed)
 	}
-	// A thousandth of the looks may pass the filter; each costs a few rows, and no batch.
+	// One lookup in a thousand may pass the filter. Each of those reads a few rows and no batch.
 	if n := counted(t, cfg.Metrics, "duolog_core_find_row_reads_total"); n > float64(misses*closed)/1000*12+24 {
 		t.Errorf("misses read %v rows", n)
 	}
@@ -234,7 +234,7 @@ func counted(t testing.TB, r *metrics.Registry, name string) float64 {
 	return 0
 }
 
-// keyHistory is a random history of two topics, and what can be found of it.
+// keyHistory is a random history of two topics, with a model of the records that can be found.
 type keyHistory struct {
 	t      *testing.T
 	r      *rand.Rand
@@ -242,7 +242,7 @@ type keyHistory struct {
 	cfg    Config
 	s      *Store
 	queues []message.Queue
-	open   map[message.Queue]message.Offset // start
+	open   map[message.Queue]message.Offset // start offsets
 	stored []storedKeys
 	n      int
 }
@@ -256,8 +256,8 @@ type storedKeys struct {
 	value    string
 }
 
-// TestFindMetamorphic compares what is found with a model, over random records, trims, deleted queues, restarts and damage,
-// with much memory, with little, and with none worth the name.
+// TestFindMetamorphic compares search results with a model, over random records, trims, queue deletions, restarts and
+// corruption, with large, small and minimal memory limits.
 func TestFindMetamorphic(t *testing.T) {
 	for i, memory := range []int64{0, 20_000, 4000} {
 		t.Run(fmt.Sprint("table-bytes-", memory), func(t *testing.T) {
@@ -300,7 +300,7 @@ func (h *keyHistory) step() {
 				t.Fatal(err)
 			}
 			h.open[q] = start
-			if err := h.s.Retain(ctx); err != nil { // which gives segments back
+			if err := h.s.Retain(ctx); err != nil { // frees segments
 				t.Fatal(err)
 			}
 		}
@@ -323,7 +323,7 @@ func (h *keyHistory) step() {
 	}
 }
 
-// damage flips a bit of a file of keys, or removes it.
+// damage flips a bit in a key index file, or removes the file.
 func (h *keyHistory) damage() {
 	names, err := h.fs.List("shard/keys")
 	if err != nil || len(names) == 0 || h.r.IntN(3) == 0 {
@@ -396,7 +396,7 @@ func (h *keyHistory) append(q message.Queue) {
 // key returns one of a few hundred keys, some of them often.
 func (h *keyHistory) key() string { return fmt.Sprint("k", h.r.IntN(1+h.r.IntN(300))) }
 
-// check asks for some keys.
+// check searches for some keys.
 func (h *keyHistory) check(times int) {
 	h.t.Helper()
 	for range times {
@@ -418,7 +418,8 @@ func (h *keyHistory) check(times int) {
 	}
 }
 
-// TestKeysOnAFullDisk lets no file of keys be written: all is found, and the files come when there is room.
+// TestKeysOnFullDisk fails all writes of key index files. All keys must still be found, and the files must be written
+// once there is space.
 func TestKeysOnAFullDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)
@@ -439,15 +440,15 @@ func TestKeysOnAFullDisk(t *testing.T) {
 			t.Errorf("files %v, %v", names, err)
 		}
 		fs.ClearRules()
-		time.Sleep(time.Hour) // they are tried again by then
+		time.Sleep(time.Hour) // the writes are retried within this time
 		if names, err := fs.List("shard/keys"); err != nil || len(names) != len(s.Log().Segments())-1 {
 			t.Errorf("files %v, %v", names, err)
 		}
 	})
 }
 
-// TestFindWhatIsDeliveredLater wants delayed batches and transactional messages to be found when they are visible, and not before, also
-// by a replica that has to gather all keys again.
+// TestFindAfterDelivery checks that delayed batches and transactional messages are found only once they are visible,
+// also on a replica that must rebuild its key index.
 func TestFindWhatIsDeliveredLater(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs, a, b, clock := vfs.NewMemory(), testQueue(1, 0), testQueue(1, 1), &skipClock{}
@@ -481,7 +482,7 @@ func TestFindWhatIsDeliveredLater(t *testing.T) {
 			prepared = append(prepared, at.Position)
 		}
 		want("half", "")
-		for i := range 200 { // the bodies' segment is closed
+		for i := range 200 { // close the segment that holds the bodies
 			mustAppend(t, s, Append{Queue: b, Batch: batchWithKeys(message.CodecNone, keyed(fmt.Sprint("fill-", i), "", "", strings.Repeat("x", 1000)))})
 		}
 		if err := s.Decide(t.Context(), prepared[0], OutcomeCommit, a); err != nil {
@@ -526,7 +527,7 @@ func TestFindWhatIsDeliveredLater(t *testing.T) {
 	})
 }
 
-// Batches that are said to have no keys are not looked into, and those between them are.
+// Batches marked Keyless are not decoded, while the batches between them are.
 func TestKeylessBatchesAreSkipped(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	q := testQueue(1, 0)

@@ -11,12 +11,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// lookInside bounds how many batches one search by time opens: a batch whose header claims a time that none of its records has
-// is passed over, and a client that writes many of those must not make a search expensive.
+// maxDecodedBatches limits the batches that one search by time decodes. A batch whose header claims a timestamp that
+// none of its records has is skipped, and a client that writes many such batches must not make searches expensive.
 const lookInside = 32
 
-// OffsetAt finds the first record, in order of offsets, whose time is at or after timeMs, and returns its offset and time
-// (Kafka's ListOffsets). The bool is false if there is none. It looks inside batches.
+// OffsetAt returns the offset and timestamp of the first record, in offset order, whose timestamp is at or after timeMs
+// (Kafka's ListOffsets). ok is false if there is none. It decodes batches.
 func (s *Store) OffsetAt(q message.Queue, timeMs int64) (offset message.Offset, time int64, ok bool, err error) {
 	err = s.withView(q, func(v *view) (err error) {
 		offset, time, ok, err = s.offsetAt(v, timeMs)
@@ -51,7 +51,7 @@ func (s *Store) offsetAt(v *view, timeMs int64) (message.Offset, int64, bool, er
 	}
 }
 
-// recordAt finds a batch's first kept record at or after a time.
+// recordAt finds a batch's first retained record at or after a time.
 func (s *Store) recordAt(v *view, p place, timeMs int64) (message.Offset, int64, bool, error) {
 	f, err := s.load(v, p)
 	if errors.Is(err, errLost) {
@@ -63,14 +63,14 @@ func (s *Store) recordAt(v *view, p place, timeMs int64) (message.Offset, int64,
 	return recordSince(v, &f, p.MaxTime, timeMs)
 }
 
-// recordSince finds a batch's first kept record at or after a time. MaxTime is what the batch counts with.
+// recordSince finds a batch's first retained record at or after a time. maxTime is the batch's timestamp in the index.
 func recordSince(v *view, f *Found, maxTime, timeMs int64) (message.Offset, int64, bool, error) {
 	if f.Batch.IsLogAppendTime() {
 		return max(f.BaseOffset, v.start), f.Time, f.Time >= timeMs, nil
 	}
 	it, err := f.Batch.Iterate(message.Limits{})
 	if err != nil {
-		// Whatever is in it, it is the first that claims the time.
+		// The batch cannot be decoded, but it is the first whose header claims the timestamp.
 		return max(f.BaseOffset, v.start), f.Batch.MaxTimestamp(), true, nil
 	}
 	defer it.Close()
@@ -80,11 +80,11 @@ func recordSince(v *view, f *Found, maxTime, timeMs int64) (message.Offset, int6
 			return offset, r.Timestamp, true, nil
 		}
 	}
-	// What was delayed counts with the time at which it fell due.
+	// A delayed batch is indexed by its delivery time.
 	return max(f.BaseOffset, v.start), maxTime, f.Due != 0 || f.Prepared != 0, nil
 }
 
-// OffsetOfMaxTime finds the first record that has the greatest time of those that are kept (ListOffsets -3).
+// OffsetOfMaxTime finds the first retained record with the highest timestamp (ListOffsets -3).
 func (s *Store) OffsetOfMaxTime(q message.Queue) (offset message.Offset, time int64, ok bool, err error) {
 	err = s.withView(q, func(v *view) (err error) {
 		offset, time, ok, err = s.offsetOfMaxTime(v)
@@ -97,7 +97,7 @@ func (s *Store) offsetOfMaxTime(v *view) (message.Offset, int64, bool, error) {
 	if v.start == v.end {
 		return 0, 0, false, nil
 	}
-	// Most often the greatest time ever is still there.
+	// Usually the record with the highest timestamp ever is still retained.
 	if offset, time, ok, err := s.offsetAt(v, v.maxTime); err != nil || ok {
 		return offset, time, ok, err
 	}
@@ -114,7 +114,7 @@ func (s *Store) offsetOfMaxTime(v *view) (message.Offset, int64, bool, error) {
 					return true
 				}
 				time := e.MaxTime
-				if e.Base < int64(v.start) { // the greatest of the batch may be among those that are trimmed
+				if e.Base < int64(v.start) { // the batch's highest timestamp may belong to a trimmed record
 					time, failed = s.maxTimeOf(v, place{Entry: *e, leaf: l})
 				}
 				if !any || time > best {
@@ -133,7 +133,7 @@ func (s *Store) offsetOfMaxTime(v *view) (message.Offset, int64, bool, error) {
 	return s.offsetAt(v, best)
 }
 
-// maxTimeOf is the greatest time of a batch's kept records.
+// maxTimeOf returns the highest timestamp of a batch's retained records.
 func (s *Store) maxTimeOf(v *view, p place) (int64, error) {
 	f, err := s.load(v, p)
 	if errors.Is(err, errLost) {
@@ -160,8 +160,8 @@ func maxTimeIn(v *view, f *Found) int64 {
 	return best
 }
 
-// OffsetAtStoreTime finds the first record that was stored at or after timeMs by the log's time (RocketMQ's
-// SEARCH_OFFSET_BY_TIMESTAMP). If there is none that was committed it returns the last stable offset and false.
+// OffsetAtStoreTime finds the first record stored at or after timeMs in log time (RocketMQ's
+// SEARCH_OFFSET_BY_TIMESTAMP). If there is no such committed record, it returns the last stable offset and false.
 func (s *Store) OffsetAtStoreTime(q message.Queue, timeMs int64) (offset message.Offset, ok bool, err error) {
 	err = s.withView(q, func(v *view) (err error) {
 		if offset, ok, err = s.offsetAtStoreTime(v, timeMs); offset >= v.stable {
@@ -183,11 +183,11 @@ func (s *Store) offsetAtStoreTime(v *view, timeMs int64) (message.Offset, bool, 
 	return s.offsetAtIndex(v, at.segment, at.index)
 }
 
-// logPlace is an entry of the log, and a segment before which it does not lie.
+// logLocation is a log index and a lower bound for the number of its segment.
 type logPlace struct{ segment, index uint64 }
 
-// storedSince finds the first entry of the log that was stored at or after timeMs. If there is none yet, it returns false and the
-// place of the next entry.
+// storedSince finds the first log entry stored at or after timeMs. If there is none yet, it returns the location of the
+// next entry and false.
 func (s *Store) storedSince(timeMs int64) (logPlace, bool, error) {
 	s.machine.mu.RLock()
 	leaderships, next := s.machine.state.Leaderships, s.machine.state.Applied+1
@@ -212,8 +212,8 @@ func (s *Store) storedSince(timeMs int64) (logPlace, bool, error) {
 	return logPlace{newest, next}, false, nil
 }
 
-// StoredAt is when the record at an offset, or the first kept one behind it, was stored, by the log's time in ms. The bool is
-// false if there is none. It reads the index and no batch.
+// StoredAt returns the log time in ms at which the record at an offset, or the next retained record, was stored. ok is
+// false if there is none. It reads only the index.
 func (s *Store) StoredAt(q message.Queue, offset message.Offset) (time int64, ok bool, err error) {
 	err = s.withView(q, func(v *view) error {
 		if time, ok = 0, false; offset >= v.end {
@@ -249,8 +249,8 @@ func (s *Store) firstIndexAt(sequence uint64, timeMs int64) (uint64, bool, error
 	return 0, false, nil
 }
 
-// offsetAtIndex finds the first record that the log has of the queue in or behind an entry, which lies in a segment. If there is
-// none it returns the queue's end and false.
+// offsetAtIndex finds the queue's first record at or after a log entry in the given segment. If there is none, it
+// returns the queue's end and false.
 func (s *Store) offsetAtIndex(v *view, sequence, entry uint64) (message.Offset, bool, error) {
 	offset, ok := v.end, false
 	err := s.machine.index.VisitBeyond(sequence-1, v.id, func(l index.Leaf, r index.Run) (bool, error) {
@@ -273,8 +273,8 @@ func (s *Store) offsetAtIndex(v *view, sequence, entry uint64) (message.Offset, 
 	return offset, ok, err
 }
 
-// OffsetAtTerm answers Kafka's OffsetForLeaderEpoch: the greatest term at or below term under which anything was written to
-// the shard, and the queue's first offset behind it. The bool is false if the shard's kept log begins later.
+// OffsetAtTerm implements Kafka's OffsetForLeaderEpoch. It returns the highest term at or below term in which the shard
+// was written to, and the queue's first offset after that term. ok is false if the retained log begins later.
 func (s *Store) OffsetAtTerm(q message.Queue, term raftlog.Term) (at raftlog.Term, offset message.Offset, ok bool, err error) {
 	err = s.withView(q, func(v *view) (err error) {
 		at, offset, ok, err = s.offsetAtTerm(v, term)
@@ -285,7 +285,7 @@ func (s *Store) OffsetAtTerm(q message.Queue, term raftlog.Term) (at raftlog.Ter
 
 func (s *Store) offsetAtTerm(v *view, term raftlog.Term) (raftlog.Term, message.Offset, bool, error) {
 	i := sort.Search(len(v.leaderships), func(i int) bool { return v.leaderships[i].Term > term })
-	at := term // of records in the files, if the log knows of later ones alone
+	at := term // for records in compacted files, if the log has only later terms
 	switch {
 	case i > 0:
 		at = v.leaderships[i-1].Term
@@ -313,7 +313,7 @@ func (s *Store) offsetAtTerm(v *view, term raftlog.Term) (raftlog.Term, message.
 	return at, offset, true, err
 }
 
-// bytesBefore is what the queue's batches before the one that holds an offset took, ever.
+// bytesBefore returns the total size of all batches ever appended to the queue before the batch that holds an offset.
 func (s *Store) bytesBefore(v *view, offset message.Offset) (int64, error) {
 	if b, ok, err := s.batchInFiles(v, offset); err != nil || ok {
 		return b.Before, err
@@ -321,7 +321,7 @@ func (s *Store) bytesBefore(v *view, offset message.Offset) (int64, error) {
 	return s.loggedBefore(v, max(offset, v.logged))
 }
 
-// loggedBefore is bytesBefore for an offset that the log has.
+// loggedBefore is bytesBefore for an offset that is still in the log.
 func (s *Store) loggedBefore(v *view, offset message.Offset) (int64, error) {
 	if offset >= v.end {
 		return v.total, nil
@@ -342,7 +342,7 @@ func (s *Store) loggedBefore(v *view, offset message.Offset) (int64, error) {
 	return before, err
 }
 
-// FirstTime is the log's time at the first entry that is kept, in ms; 0 if there is none.
+// FirstTime returns the log time in ms of the first retained entry, or 0 if there is none.
 func (s *Store) FirstTime() (int64, error) {
 	for _, l := range s.machine.index.Leaves() {
 		entry, ok, err := l.FirstAt(math.MinInt64)

@@ -14,8 +14,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// machine applies the log to the shard's state, and tells others what has happened. Apply and Restore alone change the state, under mu;
-// readers take mu for a moment and read the disk outside of it.
+// machine is the shard's state machine: it applies the log and notifies waiters and background tasks. Only Apply and
+// Restore change the state, under mu. Readers hold mu briefly and read the disk without it.
 type machine struct {
 	index    *index.Set
 	counters *counters
@@ -26,24 +26,24 @@ type machine struct {
 	state *state.State   // Restore replaces it
 	log   logReader      // nil until the log is open
 	files *compacted.Set // of compacted queues; Restore replaces it
-	// scheduled is told of every batch that waits for its time from now on.
+	// scheduled is called for every newly stored delayed batch.
 	scheduled func(*index.Hidden)
-	space     reclaim.Feed  // tells what has become free
-	keys      keyindex.Feed // tells the index of keys
+	space     reclaim.Feed  // reports freed space
+	keys      keyindex.Feed // notifies the key index
 	covered   uint64        // the checkpoint's index: entries above it were applied since Restore
-	keyed     uint64        // no entry above it, up to the last one, brought a queue records with keys
-	// delayedIn and delayedOut count batches that were stored to be delivered later, and those delivered, since the machine was made.
+	keyed     uint64        // no later entry added records with keys to a queue
+	// delayedIn and delayedOut count the delayed batches stored and delivered since the machine was created.
 	delayedIn, delayedOut int64
 
 	recent      recentChanges
 	pieces      map[uint64]*pieces // of segments without a sidecar
-	waiters     map[uint64]*waiter // by number of their queue
+	waiters     map[uint64]*waiter // by queue ID
 	gauges      gauges
 	closed      bool
-	incarnation uint64 // counts Restores: places from before are void
+	incarnation uint64 // counts Restore calls, which invalidate earlier locations
 }
 
-// gauges are the sizes that metrics show of a machine.
+// gauges holds the machine's sizes as exported in metrics.
 type gauges struct{ queues, scheduled, prepared, open, leases int64 }
 
 func newMachine(c *counters, cfg *Config) *machine {
@@ -58,7 +58,7 @@ func newMachine(c *counters, cfg *Config) *machine {
 	}
 }
 
-// Apply applies one entry. The answers are those of package state.
+// Apply applies one entry. Package state defines the results.
 func (m *machine) Apply(e *raftlog.Entry, answers []any) {
 	for _, w := range m.apply(e, answers) {
 		close(w.ready)
@@ -108,7 +108,7 @@ func (m *machine) sizes() gauges {
 	return gauges{int64(m.state.Queues.Len()), m.state.Scheduled.Waiting(), int64(m.state.Prepared.Len()), int64(m.state.Producers.Open()), int64(m.state.Leases.Len())}
 }
 
-// show brings the metrics, in which all shards of a node add up, to this machine's sizes.
+// show updates the gauges, which sum over all shards of a node, to this machine's sizes.
 func (m *machine) show(now gauges) {
 	if now != m.gauges {
 		m.counters.queues.Add(float64(now.queues - m.gauges.queues))
@@ -134,7 +134,7 @@ func (m *machine) appliedIndex() uint64 {
 	return m.state.Applied
 }
 
-// leaderships are those that the state knows.
+// leaderships returns the leader history in the state.
 func (m *machine) leaderships() state.Leaderships {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -152,7 +152,7 @@ func (m *machine) queueKeys() []message.Queue {
 	return keys
 }
 
-// prune forgets what was only needed for entries below one.
+// prune drops state that is needed only for entries below entry.
 func (m *machine) prune(entry uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -226,21 +226,21 @@ func (m *machine) openFiles() error {
 	return nil
 }
 
-// openedFiles are the files of compacted queues.
+// openedFiles returns the files of compacted queues.
 func (m *machine) openedFiles() *compacted.Set {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.files
 }
 
-// queuesByID finds queues by their numbers. Next is the number of the next queue.
+// queuesByID returns the queues by ID, and the ID of the next queue.
 func (m *machine) queuesByID() (byID map[uint64]message.Queue, next uint64) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.state.Queues.ByID(), m.state.NextQueue
 }
 
-// close ends what others see of the machine.
+// close closes the files, resets the gauges and wakes all waiters.
 func (m *machine) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

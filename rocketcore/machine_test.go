@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// randomCommand makes any command about a handful of queues, producers and groups.
+// randomCommand returns a random command for a handful of queues, producers and groups.
 func randomCommand(r *rand.Rand, trim func(message.Queue) state.NewStart) raftlog.Command {
 	q := testQueue(byte(r.IntN(2)), int32(r.IntN(4)))
 	var c state.Command
@@ -48,7 +48,7 @@ func randomCommand(r *rand.Rand, trim func(message.Queue) state.NewStart) raftlo
 	return state.Propose(c)
 }
 
-// randomTransaction makes a command about transactional messages. Decisions are about whatever lies at one of the first positions.
+// randomTransaction returns a random command for transactional messages. Decisions target one of the first positions.
 func randomTransaction(r *rand.Rand, q message.Queue) state.Command {
 	at := message.NewPosition(2+r.Uint64N(200), 0)
 	switch r.IntN(4) {
@@ -64,7 +64,7 @@ func randomTransaction(r *rand.Rand, q message.Queue) state.Command {
 	}
 }
 
-// randomLease makes a command about what groups are lent. Offsets are low, so that most of them mean something.
+// randomLease returns a random lease command. Offsets are low, so that most of them exist.
 func randomLease(r *rand.Rand, q message.Queue) state.Command {
 	group, at, holder := fmt.Sprint("g", r.IntN(2)), message.Offset(r.IntN(8)), 1+r.Uint64N(3)
 	run := []state.OffsetRun{{First: at, Count: 1 + uint32(r.IntN(3))}}
@@ -106,9 +106,9 @@ func randomChange(r *rand.Rand, q message.Queue) *Change {
 	return c
 }
 
-// TestMachinesAgree feeds random entries to two machines. One only applies them; the other is frozen, written and given up
-// at random, with entries applied while it is written, and replaced by one that is restored from what was published. Hash and
-// state must never differ.
+// TestMachinesAgree feeds random entries to two machines. One only applies them. The other is checkpointed at random,
+// with entries applied during the write and some checkpoints abandoned, and is restored from the last published one.
+// Hash and state must never differ.
 func TestMachinesAgree(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestMachinesAgree(t *testing.T) {
 	}
 }
 
-// freezeWhile writes a checkpoint and applies entries in between.
+// freezeWhile writes a checkpoint and applies entries during the write.
 func (s *script) freezeWhile(r *rand.Rand, apply func()) {
 	at := raftlog.Index(1 + len(s.log.entries))
 	f := s.store.machine.Freeze()
@@ -172,7 +172,7 @@ func (s *script) freezeWhile(r *rand.Rand, apply func()) {
 	}
 }
 
-// interrupted does something else between two records.
+// interrupted calls do between checkpoint records.
 type interrupted struct {
 	raftlog.Frozen
 	do func()
@@ -185,7 +185,7 @@ func (i interrupted) Records(emit func(k, v []byte) error) error {
 	})
 }
 
-// TestRestoreRefusesGarbage feeds a machine records that are malformed.
+// TestRestoreRejectsGarbage feeds a machine malformed checkpoint records.
 func TestRestoreRefusesGarbage(t *testing.T) {
 	for _, key := range []string{"", "x", "m", "q", "q0123", "p12", "g", "g\x00", "g\xff\xff", "r1", "H", "h", "h1234567", "h\xff2345678", "i123", "i12345678", "i123456781234"} {
 		s := newStore(Config{FS: vfs.NewMemory(), Dir: "shard", UID: testUID, Options: Options{}.WithDefaults()})
@@ -202,7 +202,7 @@ func TestRestoreRefusesGarbage(t *testing.T) {
 	}
 }
 
-// FuzzRecord restores and explains checkpoint records of any form.
+// FuzzRecord restores and describes arbitrary checkpoint records.
 func FuzzRecord(f *testing.F) {
 	log := newMemLog()
 	s := newStore(Config{FS: vfs.NewMemory(), Dir: "shard", UID: testUID, Options: Options{}.WithDefaults()})

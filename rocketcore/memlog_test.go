@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// memLog is a log in memory, cut into segments by hand: what a machine is fed from and reads from.
+// memLog is an in-memory log with explicit segment rolls, which a machine applies and reads.
 type memLog struct {
 	segments [][]byte // by sequence-1
 	infos    []raftlog.SegmentInfo
@@ -118,7 +118,7 @@ func (c *memCheckpoint) Records(yield func(k, v []byte) error) error {
 	return nil
 }
 
-// take adds what a frozen state emits, as the log's merging of runs does.
+// take merges the records of a frozen state into the checkpoint, as the log does.
 func (c *memCheckpoint) take(f raftlog.Frozen, at raftlog.Index) (*memCheckpoint, error) {
 	next := &memCheckpoint{index: at, records: maps.Clone(c.records)}
 	seen := map[string]bool{}
@@ -137,7 +137,7 @@ func (c *memCheckpoint) take(f raftlog.Frozen, at raftlog.Index) (*memCheckpoint
 	return next, err
 }
 
-// machineStore makes a store without a raft log: what it applies comes from a test, what it reads from log.
+// machineStore returns a store without raft: the test applies entries, and reads go to log.
 func machineStore(t testing.TB, fs vfs.FS, log *memLog, c *memCheckpoint) *Store {
 	t.Helper()
 	s := newStore(Config{FS: fs, Dir: "shard", UID: testUID, Options: Options{}.WithDefaults()})
@@ -159,7 +159,7 @@ func emptyCheckpoint() *memCheckpoint { return &memCheckpoint{index: 1, records:
 // apply applies an entry and returns its results.
 func (s *Store) apply(e *raftlog.Entry) []any {
 	results := make([]any, len(e.Commands))
-	// The machine may keep nothing of the entry: what it was given is overwritten afterwards.
+	// The machine must not retain the entry's memory, so it is overwritten afterwards.
 	lent := *e
 	lent.Commands = slices.Clone(e.Commands)
 	for i := range lent.Commands {
@@ -178,7 +178,7 @@ func (s *Store) apply(e *raftlog.Entry) []any {
 	return results
 }
 
-// replay applies what a checkpoint does not have, telling of closed segments as the log does.
+// replay applies the entries after a checkpoint, and reports closed segments as the log does.
 func (s *Store) replay(t testing.TB, log *memLog, covered raftlog.Index) {
 	t.Helper()
 	for i := range log.entries {
@@ -196,7 +196,7 @@ func (s *Store) replay(t testing.TB, log *memLog, covered raftlog.Index) {
 	}
 }
 
-// dump writes the machine's whole state as text, places included.
+// dump formats the machine's whole state as text, including locations.
 func (m *machine) dump() string {
 	m.mu.RLock()
 	var b bytes.Buffer

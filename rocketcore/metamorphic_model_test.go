@@ -10,7 +10,7 @@ import (
 // modelNow is the wall clock of the metamorphic test, ms; record times lie around it.
 const modelNow = 1_700_000_000_000
 
-// modelQueue is what a queue should hold.
+// modelQueue is the expected content of a queue.
 type modelQueue struct {
 	batches   []modelBatch
 	start     message.Offset
@@ -26,7 +26,7 @@ type modelBatch struct {
 	tag        int64
 	hasTag     bool
 	times      []int64
-	position   message.Position // in the run that is checked
+	position   message.Position // in the current run
 	storedAt   int64
 }
 
@@ -47,15 +47,15 @@ func (b *modelBatch) maxTime() int64 {
 	return slices.Max(b.times)
 }
 
-// countsFrom is the time by which retention goes.
+// countsFrom returns the time from which retention counts.
 func (b *modelBatch) countsFrom() int64 {
-	if b.attributes != nil { // it is a RocketMQ client's
+	if b.attributes != nil { // written by a RocketMQ client
 		return b.storedAt
 	}
 	return min(b.maxTime(), b.storedAt)
 }
 
-// modelProducer is a producer in its simplest form: everything it ever wrote.
+// modelProducer is the model of an idempotent producer.
 type modelProducer struct {
 	epoch  int16
 	next   int32
@@ -74,7 +74,7 @@ type model struct {
 	progress map[state.OffsetKey]CommittedOffset
 }
 
-// append decides what should become of a batch.
+// append returns the expected result of appending a batch.
 func (m *model) append(k message.Queue, b modelBatch, at Appended) (message.Offset, bool, error) {
 	q := m.queues[k]
 	if q == nil {
@@ -121,7 +121,7 @@ func (q *modelQueue) produce(id int64, b message.Batch) (message.Offset, bool, e
 	return 0, false, nil
 }
 
-// retain moves starts as policies ask: each bound stops at the first batch that it keeps.
+// retain advances start offsets according to the policies. Each limit stops at the first batch that it retains.
 func (m *model) retain(policy func(message.Queue) RetentionPolicy) {
 	for k, q := range m.queues {
 		p := policy(k)
@@ -146,7 +146,7 @@ func (m *model) retain(policy func(message.Queue) RetentionPolicy) {
 	}
 }
 
-// live is the batches of which something is kept.
+// live returns the batches that are at least partly retained.
 func (q *modelQueue) live() []modelBatch {
 	i := slices.IndexFunc(q.batches, func(b modelBatch) bool { return b.end() > q.start })
 	if i < 0 {

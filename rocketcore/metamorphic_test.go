@@ -17,21 +17,21 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// world is one run of a history: a store under some configuration, beside the model.
+// world is one run of a history: a store with one configuration, and the model.
 type world struct {
 	t     *testing.T
 	model model
-	rng   *rand.Rand // what happens; the same in every run
-	luck  *rand.Rand // when things break; differs
+	rng   *rand.Rand // chooses operations; the same in every run
+	luck  *rand.Rand // chooses failures; differs between runs
 	fs    *vfs.Fault
 	cfg   Config
 	store *Store
 	pace  pace
-	log   []string // what every step answered
+	log   []string // result of each step
 	packs int
 }
 
-// pace is what differs between runs.
+// variant holds the parameters that differ between runs.
 type pace struct {
 	name    string
 	segment int64
@@ -39,8 +39,8 @@ type pace struct {
 	restart int // one step in so many
 	crash   bool
 	losses  []vfs.Loss
-	damage  bool // index files are removed or overwritten between two runs
-	pack    bool // everything is packed now and then
+	damage  bool // remove or overwrite index files at restarts
+	pack    bool // pack all segments periodically
 }
 
 // seeds are the histories that every test run goes through.
@@ -126,7 +126,7 @@ func (w *world) open() {
 func (w *world) restart() {
 	if w.pace.crash {
 		w.fs.Crash()
-		_ = w.store.Close() // the disk is gone
+		_ = w.store.Close() // the disk has failed
 		w.fs = w.fs.Reboot(w.pace.losses[w.luck.IntN(len(w.pace.losses))])
 	} else if err := w.store.Close(); err != nil {
 		w.t.Fatalf("close: %v", err)
@@ -212,7 +212,7 @@ func (w *world) step() {
 
 func (w *world) group() string { return []string{"billing", "audit", "ünïcode"}[w.rng.IntN(3)] }
 
-// append stores one to twenty batches in a queue, all on their way before the first is answered.
+// append stores one to twenty batches in a queue, proposing all before waiting for the first.
 func (w *world) append(idempotent bool) {
 	q := w.queue()
 	n := 1 + w.rng.IntN(20)*w.rng.IntN(2)
@@ -236,12 +236,12 @@ func (w *world) append(idempotent bool) {
 	}
 }
 
-// batch makes a batch; an idempotent one mostly the producer's next.
+// batch builds a batch. An idempotent batch usually has the producer's next sequence number.
 func (w *world) batch(q message.Queue, idempotent bool) (modelBatch, Append) {
 	var records []message.Record
 	b := modelBatch{logTime: w.rng.IntN(6) == 0, hasTag: w.rng.IntN(2) == 0}
 	for range 1 + w.rng.IntN(4) {
-		time := int64(modelNow - 3*3600_000 + w.rng.IntN(3*60)*60_000 + 30_000) // far from where a round of retention cuts
+		time := int64(modelNow - 3*3600_000 + w.rng.IntN(3*60)*60_000 + 30_000) // far from any retention cutoff
 		b.times = append(b.times, time)
 		records = append(records, message.Record{Timestamp: time, Key: []byte("k"), Value: make([]byte, w.rng.IntN(400))})
 	}
@@ -251,7 +251,7 @@ func (w *world) batch(q message.Queue, idempotent bool) (modelBatch, Append) {
 		if m := w.model.queues[q]; m != nil && m.producers[o.Producer.ID] != nil && w.rng.IntN(4) > 0 {
 			p := m.producers[o.Producer.ID]
 			o.Producer.Epoch, o.Producer.Sequence = p.epoch, p.next
-			if w.rng.IntN(3) == 0 && len(p.recent) > 0 { // again
+			if w.rng.IntN(3) == 0 && len(p.recent) > 0 { // a duplicate
 				s := p.recent[w.rng.IntN(len(p.recent))]
 				o.Producer.Sequence = s.first
 				for len(records) < s.count {
@@ -332,7 +332,7 @@ func (w *world) checkAll() {
 	}
 }
 
-// check compares everything that can be asked about a queue.
+// check compares the result of every kind of query on a queue with the model.
 func (w *world) check(k message.Queue) {
 	w.t.Helper()
 	q := w.model.queues[k]

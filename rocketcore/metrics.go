@@ -9,9 +9,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// counters are what a store counts. The shards of a node add up in the same metrics.
+// counters holds a store's metrics. All shards of a node add to the same metrics.
 type counters struct {
-	entries, batches, records, bytes, duplicates, refused metrics.Counter // by apply
+	entries, batches, records, bytes, duplicates, refused metrics.Counter // updated by apply
 	queues                                                metrics.Gauge
 	reads, readBytes, corrupt                             metrics.Counter
 	decodeHits, decodeMisses, undecodable                 metrics.Counter
@@ -34,55 +34,55 @@ type counters struct {
 }
 
 func newCounters(r *metrics.Registry) *counters {
-	outcomes := r.Counters("duolog_half_decided_total", "Transactional messages that were decided about, by outcome.", "outcome")
-	ended := r.Counters("duolog_core_ended_transactions_total", "Kafka's transactions that ended, each counted in every partition that it wrote to.", "outcome")
+	outcomes := r.Counters("duolog_half_decided_total", "Transactional messages decided, by outcome.", "outcome")
+	ended := r.Counters("duolog_core_ended_transactions_total", "Kafka transactions committed or aborted, counted once per partition written.", "outcome")
 	return &counters{
-		open:      r.Gauge("duolog_core_open_transactions", "Kafka's transactions that are open, each counted in every partition that it has written to."),
+		open:      r.Gauge("duolog_core_open_transactions", "Open Kafka transactions, counted once per partition written."),
 		committed: ended.With("commit"), aborted: ended.With("abort"),
-		undecided: r.Gauge("duolog_half_pending", "Transactional messages that wait for their producer's decision."),
-		prepared:  r.Counter("duolog_half_prepared_total", "Transactional messages that were stored."),
-		checks:    r.Counter("duolog_half_checks_total", "Times that a transactional message's producer was due to be asked."),
+		undecided: r.Gauge("duolog_half_pending", "Transactional messages awaiting their producer's decision."),
+		prepared:  r.Counter("duolog_half_prepared_total", "Transactional messages stored."),
+		checks:    r.Counter("duolog_half_checks_total", "Transaction status checks that fell due."),
 		decided: map[state.Outcome]metrics.Counter{
 			state.OutcomeCommit: outcomes.With("commit"), state.OutcomeRollback: outcomes.With("rollback"), state.OutcomeDiscard: outcomes.With("discard"),
 		},
-		compactions:        r.Counter("duolog_compaction_rounds_total", "Queues that were compacted, each time anew."),
-		compactionFailures: r.Counter("duolog_compaction_failures_total", "Attempts to compact a queue that failed."),
-		compactionRead:     r.Counter("duolog_compaction_read_bytes_total", "Bytes of batches that were compacted."),
-		compactionKept:     r.Counter("duolog_compaction_kept_bytes_total", "Bytes of batches that compaction left of them."),
-		compactionTime: r.Histogram("duolog_compaction_seconds", "How long it took to compact a queue.",
+		compactions:        r.Counter("duolog_compaction_rounds_total", "Completed queue compactions."),
+		compactionFailures: r.Counter("duolog_compaction_failures_total", "Failed queue compactions."),
+		compactionRead:     r.Counter("duolog_compaction_read_bytes_total", "Bytes of batches read by compaction."),
+		compactionKept:     r.Counter("duolog_compaction_kept_bytes_total", "Bytes of batches retained by compaction."),
+		compactionTime: r.Histogram("duolog_compaction_seconds", "Duration of a queue compaction.",
 			[]float64{.01, .1, 1, 10, 60, 300, 1800, 7200}),
-		compactionLast: r.Gauge("duolog_compaction_last_timestamp_seconds", "When a queue was compacted last, by the log's time."),
+		compactionLast: r.Gauge("duolog_compaction_last_timestamp_seconds", "Log time of the last queue compaction."),
 		entries:        r.Counter("duolog_core_entries_total", "Log entries with commands that were applied."),
 		batches:        r.Counter("duolog_core_batches_total", "Batches that were stored."),
 		records:        r.Counter("duolog_core_records_total", "Records that were stored."),
 		bytes:          r.Counter("duolog_core_bytes_total", "Bytes of append commands that were stored."),
-		duplicates:     r.Counter("duolog_core_duplicates_total", "Batches that an idempotent producer sent again."),
-		refused:        r.Counter("duolog_core_refused_total", "Batches that apply did not store, duplicates included."),
+		duplicates:     r.Counter("duolog_core_duplicates_total", "Duplicate batches from idempotent producers."),
+		refused:        r.Counter("duolog_core_refused_total", "Batches rejected when applied, including duplicates."),
 		queues:         r.Gauge("duolog_core_queues", "Queues that the shards of this node hold."),
-		reads:          r.Counter("duolog_core_reads_total", "Reads of the log's files for batches."),
-		readBytes:      r.Counter("duolog_core_read_bytes_total", "Bytes of those reads, gaps included."),
-		corrupt:        r.Counter("duolog_core_corrupt_total", "Batches that failed a check when they were read."),
-		decodeHits:     r.Counter("duolog_core_decoded_hits_total", "Batches whose decoded records were in memory."),
-		decodeMisses:   r.Counter("duolog_core_decoded_misses_total", "Batches that were decoded."),
-		undecodable:    r.Counter("duolog_core_undecodable_total", "Reads that stepped over a batch because nobody can decode it."),
-		slowed:         r.Counter("duolog_core_slowed_total", "Proposals that waited for room in the log's budget."),
-		pending:        r.Gauge("duolog_timer_pending", "Delayed batches that wait for their time."),
+		reads:          r.Counter("duolog_core_reads_total", "Reads of log files to fetch batches."),
+		readBytes:      r.Counter("duolog_core_read_bytes_total", "Bytes read from log files to fetch batches, including gaps between batches."),
+		corrupt:        r.Counter("duolog_core_corrupt_total", "Batches that failed an integrity check when read."),
+		decodeHits:     r.Counter("duolog_core_decoded_hits_total", "Hits in the cache of decoded batches."),
+		decodeMisses:   r.Counter("duolog_core_decoded_misses_total", "Misses in the cache of decoded batches."),
+		undecodable:    r.Counter("duolog_core_undecodable_total", "Reads that skipped an undecodable batch."),
+		slowed:         r.Counter("duolog_core_slowed_total", "Proposals that waited for capacity in the log."),
+		pending:        r.Gauge("duolog_timer_pending", "Delayed batches that are not due yet."),
 		scheduled:      r.Counter("duolog_timer_parked_total", "Delayed batches that were stored."),
 		fired:          r.Counter("duolog_timer_fired_total", "Delayed batches that were delivered."),
 		recalled:       r.Counter("duolog_timer_recalled_total", "Delayed batches that were recalled."),
 		lateness: r.Histogram("duolog_timer_lateness_seconds", "How long after its due time a delayed batch became visible.",
 			[]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 60}),
-		retained:  r.Counter("duolog_core_retained_total", "Queues whose start retention has moved."),
-		leases:    r.Gauge("duolog_lease_pending", "Records that members of groups were lent and have not settled."),
-		lent:      r.Counter("duolog_lease_lent_total", "Records that members of groups were lent, each time counted."),
-		lentAgain: r.Counter("duolog_lease_lent_again_total", "Records that members of groups were lent after others had not settled them."),
-		accepted:  r.Counter("duolog_lease_accepted_total", "Records that were lent and then settled by their consumers."),
-		finds:     r.Counter("duolog_core_finds_total", "Searches for records by a key or a unique id."),
+		retained:  r.Counter("duolog_core_retained_total", "Advances of a queue's start offset by retention."),
+		leases:    r.Gauge("duolog_lease_pending", "Records acquired by group members and not yet acknowledged."),
+		lent:      r.Counter("duolog_lease_lent_total", "Records acquired by group members, including redeliveries."),
+		lentAgain: r.Counter("duolog_lease_lent_again_total", "Records acquired again after an unacknowledged delivery."),
+		accepted:  r.Counter("duolog_lease_accepted_total", "Acquired records that consumers acknowledged."),
+		finds:     r.Counter("duolog_core_finds_total", "Searches for records by key or unique ID."),
 		findReads: r.Counter("duolog_core_find_batch_reads_total", "Batches that searches read from the log."),
 	}
 }
 
-// applied adds what an entry did.
+// applied counts the effects of an entry.
 func (c *counters) applied(did *state.Effects) {
 	c.entries.Inc()
 	if did.Batches > 0 {
@@ -109,16 +109,16 @@ func (c *counters) applied(did *state.Effects) {
 	}
 }
 
-// AppendBounds part appends by how long they took: an append belongs to the first bound that it stayed below.
+// AppendBounds are the exclusive upper bounds of the append latency histogram's buckets.
 var AppendBounds = [...]time.Duration{
 	time.Millisecond, 2 * time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond,
 	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second, 3 * time.Second, 4 * time.Second,
 	5 * time.Second, 10 * time.Second,
 }
 
-// AppendTimes say how long appends of either protocol took since the node started, from when the log was given them until they were applied.
+// AppendTimes is the latency histogram, from proposal to apply, of all appends since the node started.
 type AppendTimes struct {
-	Counts  [len(AppendBounds) + 1]int64 // by AppendBounds; the last is of those beyond
+	Counts  [len(AppendBounds) + 1]int64 // by AppendBounds; the last is the overflow bucket
 	Longest time.Duration
 }
 
@@ -138,7 +138,7 @@ func (t *appendTimes) add(d time.Duration) {
 	}
 }
 
-// AppendTimes reads them.
+// AppendTimes returns the append latency histogram.
 func (s *Store) AppendTimes() AppendTimes {
 	t := AppendTimes{Longest: time.Duration(s.appendTimes.longest.Load())}
 	for i := range t.Counts {
@@ -147,7 +147,7 @@ func (s *Store) AppendTimes() AppendTimes {
 	return t
 }
 
-// compacted adds what a round of compaction did.
+// compacted counts a completed compaction.
 func (c *counters) compacted(r *cleaner.Round, took time.Duration, nowMs int64) {
 	c.compactions.Inc()
 	c.compactionRead.Add(float64(r.Read.Bytes))

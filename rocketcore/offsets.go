@@ -9,34 +9,35 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// CommittedOffset is how far a group has come in a queue. The queue need not be one of this shard: the offset is kept by the shard
-// that owns the group.
+// CommittedOffset is a group's consumption position in a queue. The queue may belong to another shard: the shard that
+// owns the group stores the offset.
 type CommittedOffset struct {
 	Queue       message.Queue
 	Offset      message.Offset // next to be consumed
-	LeaderEpoch int32          // as the client gave it; -1 = unknown
-	CommitTime  int64          // ms, set from the log when it is stored
-	Number      int64          // of the GroupChange that stored it; set as well
-	Metadata    string         // the client's; at most Options.MetadataBytes
-	// Expires says when the commit may be forgotten, to whoever looks for such: 0 never, otherwise as agreed with those who
-	// commit. The shard keeps it, and forgets nothing by itself. Only a Change can set it.
+	LeaderEpoch int32          // as sent by the client; -1 if unknown
+	CommitTime  int64          // log time in ms; set when stored
+	Number      int64          // of the GroupChange that stored it; set when stored
+	Metadata    string         // client metadata; at most Options.MetadataBytes
+	// Expires tells the coordinator when the commit may be deleted: 0 means never, and the coordinator defines other
+	// values. The shard only stores it and expires nothing itself. Only a Change can set it.
 	Expires int64
-	// Rewind lets this commit lower the offset. Without it a lower offset changes nothing: a group goes back only when a
-	// client asks for it. Not stored.
+	// Rewind allows this commit to lower the offset. Without it, a lower offset is ignored: a group moves back only at
+	// a client's request. It is not stored.
 	Rewind bool
-	// Lent says that the offset is how far the group has settled what its members were lent (Store.Acquire). The first one is stored by a Change. Another
-	// commit of this kind is void if somebody else has committed since, or the group's offset was deleted.
+	// FromLeases indicates that the offset is derived from acknowledged leases (Store.Acquire). A Change stores the
+	// first such commit. Later ones are ignored if another kind of commit was stored since, or the group's offset was
+	// deleted.
 	Lent bool
 }
 
-// LentMetadata is the metadata of committed offsets that are Lent, by which those who see nothing else know them.
+// LeaseMetadata is the metadata of offsets with FromLeases. It identifies them to readers that see only the metadata.
 const LentMetadata = state.LentMetadata
 
-// commitsPerCommand keeps commands with committed offsets small.
+// commitsPerCommand limits the number of offset commits in one command.
 const commitsPerCommand = 1024
 
-// CommitOffsets stores a group's committed offsets and returns when it is committed. Errors: ErrTooLarge for metadata or group
-// beyond their bounds, and those of the log.
+// CommitOffsets stores a group's offsets and returns when the command is committed. Errors: ErrTooLarge if the metadata
+// or group name exceeds its limit, and the log's errors.
 func (s *Store) CommitOffsets(ctx context.Context, group string, items []CommittedOffset) error {
 	commits := make([]state.Commit, len(items))
 	for i := range items {
@@ -61,16 +62,16 @@ func commitOf(group string, p *CommittedOffset) state.Commit {
 func (s *Store) checkCommit(group string, p *CommittedOffset) error {
 	switch {
 	case len(group) > maxGroupBytes:
-		return fmt.Errorf("the group's name has %d bytes, at most %d: %w", len(group), maxGroupBytes, ErrTooLarge)
+		return fmt.Errorf("group name has %d bytes, the limit is %d: %w", len(group), maxGroupBytes, ErrTooLarge)
 	case len(p.Metadata) > s.limits.Load().MetadataBytes:
-		return fmt.Errorf("metadata of group %q has %d bytes, at most %d: %w", group, len(p.Metadata), s.limits.Load().MetadataBytes, ErrTooLarge)
+		return fmt.Errorf("metadata of group %q has %d bytes, the limit is %d: %w", group, len(p.Metadata), s.limits.Load().MetadataBytes, ErrTooLarge)
 	case p.Offset < 0:
-		return fmt.Errorf("group %q commits offset %d: %w", group, p.Offset, ErrOffsetOutOfRange)
+		return fmt.Errorf("group %q cannot commit negative offset %d: %w", group, p.Offset, ErrOffsetOutOfRange)
 	}
 	return nil
 }
 
-// commit proposes commits, all of them before it waits for any.
+// commit proposes all commits and then waits for them.
 func (s *Store) commit(ctx context.Context, commits []state.Commit) error {
 	if err := s.admitToReserve(); err != nil && len(commits) > 0 {
 		return fmt.Errorf("commit offsets: %w", err)
@@ -97,7 +98,8 @@ func (s *Store) commit(ctx context.Context, commits []state.Commit) error {
 	return nil
 }
 
-// CommittedOffset returns a group's committed offset in a queue as applied here; what CommitLater still holds is not in it.
+// CommittedOffset returns a group's committed offset in a queue as applied on this replica. It excludes commits that
+// CommitLater still buffers.
 func (s *Store) CommittedOffset(group string, q message.Queue) (CommittedOffset, bool) {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
@@ -125,7 +127,7 @@ func (s *Store) GroupOffsets(group string) []CommittedOffset {
 	return out
 }
 
-// HasOffsets says whether a group has committed offsets.
+// HasOffsets reports whether a group has committed offsets.
 func (s *Store) HasOffsets(group string) bool {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
@@ -139,10 +141,10 @@ func (s *Store) Groups() []string {
 	return s.machine.state.Offsets.Groups()
 }
 
-// DeleteOffsets forgets a group's committed offsets in the given queues; nil means in all.
+// DeleteOffsets deletes a group's committed offsets in the given queues, or in all queues if queues is nil.
 func (s *Store) DeleteOffsets(ctx context.Context, group string, queues []message.Queue) error {
 	if len(group) > maxGroupBytes {
-		return fmt.Errorf("the group's name has %d bytes, at most %d: %w", len(group), maxGroupBytes, ErrTooLarge)
+		return fmt.Errorf("group name has %d bytes, the limit is %d: %w", len(group), maxGroupBytes, ErrTooLarge)
 	}
 	if err := s.runAnywhere(ctx, &state.DeleteOffsets{Group: group, All: queues == nil, Queues: queues}); err != nil {
 		return fmt.Errorf("delete the committed offsets of group %q: %w", group, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestCommitLater lets many one-way commits come and wants few entries in the log.
+// TestCommitLater sends many one-way commits and expects few log entries.
 func TestCommitLater(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, err := Open(testConfig(vfs.NewMemory()))
@@ -101,10 +101,10 @@ func TestCommitProgressBounds(t *testing.T) {
 	}
 }
 
-// A flush may wait for the shard's leader as long as there is none. Who asks meanwhile gets an answer when its time is over.
+// A flush may wait indefinitely for a leader. A concurrent flush returns when its context is done.
 func TestFlushProgressEndsWithItsContext(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
-	s.deferred.flush <- struct{}{} // somebody flushes
+	s.deferred.flush <- struct{}{} // simulate a running flush
 	defer func() { <-s.deferred.flush }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -12,7 +12,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// What is to happen once happens once, at once or later, also across restarts, until its record is deleted.
+// An append with an idempotency key, immediate or delayed, is stored once, also across restarts, until the key's record
+// is deleted.
 func TestAppendOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs, q := vfs.NewMemory(), testQueue(1, 0)
@@ -71,7 +72,7 @@ func TestAppendOnce(t *testing.T) {
 		}
 		wantValues(t, s, q, append(want, "61=anew")...)
 
-		// Nothing is remembered of what was refused.
+		// A rejected append does not record its key.
 		if _, err := s.Append(Append{Queue: testQueue(9, 9), Batch: batchOf(0, "x"), Once: &Once{Key: "r"}}).Wait(t.Context()); !errors.Is(err, ErrUnknownQueue) {
 			t.Error(err)
 		}
@@ -84,7 +85,7 @@ func TestAppendOnce(t *testing.T) {
 	})
 }
 
-// An index that is made again from the log has what was stored once, and not what was not.
+// An index rebuilt from the log contains the stored append and not its duplicates.
 func TestOnceIsRebuilt(t *testing.T) {
 	fs, q := vfs.NewMemory(), testQueue(1, 0)
 	cfg := testConfig(fs)

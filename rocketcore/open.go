@@ -22,51 +22,57 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Config says which shard to open.
+// Config describes the shard replica to open.
 type Config struct {
 	FS vfs.FS
-	// Dir holds the shard: what the log puts there, and the index of closed segments in "index". Made if it is missing.
+	// Dir is the shard's directory: the log's files, and the index of closed segments in "index". It is created if
+	// missing.
 	Dir string
-	// UID, Replica and Bootstrap are the log's; see raftlog.Config.
+	// UID, Replica and Bootstrap are passed to the log; see raftlog.Config.
 	UID       raftlog.UID
 	Replica   raftlog.ReplicaID
 	Bootstrap []raftlog.ReplicaID
-	Transport raftlog.Transport // nil for a lone voter
-	Forward   Forward           // nil for a lone voter
+	Transport raftlog.Transport // nil for a single voter
+	Forward   Forward           // nil for a single voter
 	Options   Options
-	// Retention answers for how long a queue keeps its records. It is called often and must be fast; nil keeps everything.
+	// Retention returns a queue's retention policy. It is called often and must be fast. If nil, all records are
+	// retained.
 	Retention func(message.Queue) RetentionPolicy
-	// Cleaner is shared by the shards of a node, to compact queues; nil: the store has one of its own, with defaults.
+	// Cleaner is the compaction pool shared by the shards of a node. If nil, the store creates its own with default
+	// options.
 	Cleaner *Cleaner
-	// MergePacks says whether the shard's replicas may get packs of several segments; nil: they may. Nodes of earlier releases don't know them.
+	// MergePacks reports whether all replicas support packs that span several segments, which older nodes do not. nil
+	// means true.
 	MergePacks func() bool
-	// NumberChanges says the same of checkpoints with the numbers of changes (GroupChange).
+	// NumberChanges reports whether all replicas support checkpoints with change numbers (GroupChange). nil means true.
 	NumberChanges func() bool
-	// Disk, if set, is asked before every append and returns a *DiskFullError while ordinary writes must stop. It must be fast.
+	// Disk, if set, is called before every append and returns a *DiskFullError while ordinary writes must stop. It must
+	// be fast.
 	Disk    func() error
 	Metrics *metrics.Registry // may be nil
-	// LogMetrics is where the shard's log counts: a view of the same registry with a label that names it. May be nil.
+	// LogMetrics receives the log's metrics: a view of the same registry with a label for the shard. It may be nil.
 	LogMetrics     *metrics.Registry
-	Opening        *raftlog.Opening // tells how far Open is; may be nil
+	Opening        *raftlog.Opening // reports the progress of Open; may be nil
 	Logger         *slog.Logger     // may be nil
 	InjectedFaults InjectedFaults
 }
 
-// Store is one replica of a shard: its commitlog, and what follows from it. All methods are safe for concurrent use.
+// Store is one replica of a shard: its commitlog and the state derived from it. All methods are safe for concurrent
+// use.
 type Store struct {
 	cfg       Config
 	options   Options
 	limits    atomic.Pointer[Limits]
-	relimited notify.Signal // keepHouse shall look at limits
-	retainNow notify.Signal // keepHouse shall run retention
+	relimited notify.Signal // notifies housekeepingLoop of new limits
+	retainNow notify.Signal // makes housekeepingLoop run retention
 	logger    *slog.Logger
 	machine   *machine
 	log       *raftlog.Log
-	reader    logReader // the log, as reads and rebuilds see it
+	reader    logReader // the log, for reads and index rebuilds
 	readers   chan struct{}
 	decoded   *decodeCache
 	decoding  *semaphore.Weighted // bytes
-	// decodingLarge is held by who walks a batch that decoded can't keep.
+	// decodingLarge is held while iterating over a batch that is too large for the decoded cache.
 	decodingLarge chan struct{}
 	counters      *counters
 	deliveries    deliveries
@@ -88,8 +94,8 @@ type Store struct {
 	err   error // of Close
 }
 
-// Open opens a replica, or makes it. When it returns, everything that a checkpoint and the log's tail say is applied as far
-// as this replica knows it to be committed; a lone voter leads.
+// Open opens or creates a replica. When it returns, the checkpoint is restored and the log's tail is applied up to the
+// last entry known to be committed. A single voter is already the leader.
 func Open(cfg Config) (*Store, error) {
 	cfg.Options = cfg.Options.WithDefaults()
 	if err := cfg.Options.Validate(); err != nil {
@@ -105,7 +111,7 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// newStore makes a store that does nothing yet.
+// newStore returns a store that is not started yet.
 func newStore(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, options: cfg.Options, logger: cfg.Logger, readers: make(chan struct{}, cfg.Options.Readers),
@@ -181,7 +187,7 @@ func (s *Store) openIndex() error {
 	return err
 }
 
-// attach tells the machine where its log can be read.
+// attach connects the state machine to its log.
 func (s *Store) attach(log logReader) error {
 	s.reader = log
 	s.machine.mu.Lock()
@@ -191,7 +197,7 @@ func (s *Store) attach(log logReader) error {
 	return s.machine.openFiles()
 }
 
-// reconcile tells the index which segments the log has.
+// reconcile synchronizes the index with the log's segments.
 func (m *machine) reconcile() error {
 	m.mu.RLock()
 	covered, applied, log := m.covered, m.state.Applied, m.log
@@ -200,7 +206,7 @@ func (m *machine) reconcile() error {
 	for _, g := range log.Segments() {
 		segments = append(segments, index.Segment{
 			Sequence: g.Sequence, First: uint64(g.First), Last: uint64(g.Last),
-			// A replica with peers goes on applying what its log has while it opens: SegmentClosed tells of the rest.
+			// A replica with peers keeps applying its log while it opens; SegmentClosed reports the remaining segments.
 			Closed: g.Closed && uint64(g.Last) <= applied,
 		})
 	}
@@ -218,7 +224,7 @@ func (s *Store) task(run func()) {
 	}()
 }
 
-// Close stops the replica. Appends that are under way fail with ErrClosed or ErrUnknownOutcome; waiters are woken.
+// Close stops the replica. In-flight appends fail with ErrClosed or ErrUnknownOutcome, and waiters are woken.
 func (s *Store) Close() error {
 	s.once.Do(func() {
 		s.stop(ErrClosed)
@@ -237,17 +243,17 @@ func (s *Store) Close() error {
 	return s.err
 }
 
-// Log is the shard's log, for status, membership and leadership. The store stays its owner.
+// Log returns the shard's log, for status, membership and leadership. The store still owns it.
 func (s *Store) Log() *raftlog.Log { return s.log }
 
-// Barrier returns when everything that was committed anywhere at the time of the call is applied here. It needs a leader.
+// Barrier waits until this replica has applied all entries committed before the call. It requires a leader.
 func (s *Store) Barrier(ctx context.Context) error { return fromLog(s.log.ReadIndex(ctx)) }
 
-// Now is the shard's clock, in ms since 1970: due times are compared with it. It never falls, and it follows the wall clocks of
-// the majority.
+// Now returns the shard's clock in Unix milliseconds, against which due times are compared. It never decreases, and
+// follows the wall clocks of the majority.
 func (s *Store) Now() int64 { return s.log.LogTime() }
 
-// LogBytes is what the shard's log takes on disk.
+// LogBytes returns the size of the shard's log on disk.
 func (s *Store) LogBytes() int64 {
 	var sum int64
 	for _, g := range s.reader.Segments() {

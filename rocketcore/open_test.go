@@ -19,7 +19,7 @@ func testQueue(topic byte, number int32) message.Queue {
 	return message.Queue{Topic: message.TopicID{topic}, Number: number}
 }
 
-// testConfig is a lone voter with small segments.
+// testConfig configures a single voter with small segments.
 func testConfig(fs vfs.FS) Config {
 	return Config{
 		FS: fs, Dir: "shard", UID: testUID, Replica: 1, Bootstrap: []raftlog.ReplicaID{1},
@@ -62,12 +62,12 @@ func openQueues(t testing.TB, s *Store, queues ...message.Queue) {
 }
 
 func testContext(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // ends what hangs; a busy machine is slow
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // catches hangs; generous for busy machines
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// batchOf builds a batch of records with values, timestamps from time on.
+// batchOf builds a batch of records with the given values and timestamps starting at time.
 func batchOf(time int64, values ...string) message.Batch {
 	var records []message.Record
 	for i, v := range values {

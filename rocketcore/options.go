@@ -11,53 +11,54 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// Options bound a store. The zero value of a field means its default.
+// Options holds a store's limits and intervals. A zero field selects the default.
 type Options struct {
-	// Log are the options of the shard's log. CommandBytes there bounds an append.
+	// Log holds the options of the shard's log. Its CommandBytes limits the size of an append.
 	Log raftlog.Options
 
-	// AppendWait is how long Append may hold its caller up when the log's proposal budget is used up; afterwards the append
-	// fails with ErrBusy. Default 20 s, below the 30 s that Kafka producers wait.
+	// AppendWait is how long Append may block when the log's proposal budget is exhausted, before it fails with
+	// ErrBusy. Default 20 s, below the 30 s request timeout of Kafka producers.
 	AppendWait time.Duration
-	// IndexCacheBytes bounds the blocks of sidecars in memory. Default 32 MiB.
+	// IndexCacheBytes is the size of the cache of sidecar blocks. Default 32 MiB.
 	IndexCacheBytes int64
-	// IndexFiles bounds the sidecars that are open at once. Default 128.
+	// IndexFiles is the maximum number of open sidecars. Default 128.
 	IndexFiles int
-	// KeyTableBytes bounds the keys of segments that are not closed yet, in memory, where the disk takes none. What there is no room for is found,
-	// too, but read from the log. Default 8 MiB.
+	// KeyTableBytes limits the in-memory key index of open segments when it cannot be written to disk. Keys that do not
+	// fit are still found, by scanning the log. Default 8 MiB.
 	KeyTableBytes int64
-	// KeyCacheBytes bounds the blocks of files of keys in memory. Default 8 MiB.
+	// KeyCacheBytes is the size of the cache of key index blocks. Default 8 MiB.
 	KeyCacheBytes int64
-	// KeyFiles bounds the files of keys that are open at once. Default 256.
+	// KeyFiles is the maximum number of open key index files. Default 256.
 	KeyFiles int
-	// DecodeCacheBytes bounds the decoded batches that Records keeps. Default 16 MiB.
+	// DecodeCacheBytes is the size of the cache of decoded batches that Records uses. Default 16 MiB.
 	DecodeCacheBytes int64
-	// DecodeBytes bounds the batches that are being decoded at a time, those aside that are larger than a quarter of
-	// DecodeCacheBytes: they are decoded one by one. Default 64 MiB.
+	// DecodeBytes limits the total size of batches being decoded concurrently. Batches larger than a quarter of
+	// DecodeCacheBytes do not count: they are decoded one at a time. Default 64 MiB.
 	DecodeBytes int64
-	// ReadBytes bounds what one Read returns, whatever it is asked for. Default 64 MiB.
+	// ReadBytes limits the result of one Read, regardless of its options. Default 64 MiB.
 	ReadBytes int
-	// ReadAheadBytes bounds the gap and the run of one read from disk that fetches several batches. Default 1 MiB.
+	// ReadAheadBytes limits one disk read that fetches several batches, including the gaps between them. Default 1 MiB.
 	ReadAheadBytes int
-	// Readers bounds the reads from disk that run at once. Default 64.
+	// Readers is the maximum number of concurrent disk reads. Default 64.
 	Readers int
-	// RetentionInterval is the time between two retention rounds of a leader. Default 5 minutes (Kafka's
-	// log.retention.check.interval.ms); negative: none but those that are asked for.
+	// RetentionInterval is the time between a leader's retention rounds. Default 5 minutes (Kafka's
+	// log.retention.check.interval.ms). If negative, retention runs only on request.
 	RetentionInterval time.Duration
-	// ProducerExpiry forgets idempotent producers that wrote nothing for so long. Default 24 h (Kafka's
+	// ProducerExpiry is the idle time after which an idempotent producer expires. Default 24 h (Kafka's
 	// producer.id.expiration.ms).
 	ProducerExpiry time.Duration
-	// ProducerInterval is the time between two looks for such producers. Default 10 minutes.
+	// ProducerInterval is the time between checks for expired producers. Default 10 minutes.
 	ProducerInterval time.Duration
-	// CommitInterval is the longest that CommitLater keeps a commit. Default 1 s.
+	// CommitInterval is the maximum time that CommitLater buffers a commit. Default 1 s.
 	CommitInterval time.Duration
-	// MaxDelay bounds how far ahead the due time of an append may lie. Default 40 days.
+	// MaxDelay is the maximum delay of an append. Default 40 days.
 	MaxDelay time.Duration
-	// TimerWheel is how many of the timers that fall due next are held in memory. Default 65,536.
+	// TimerWheel is the number of upcoming timers held in memory. Default 65,536.
 	TimerWheel int
-	// TimerWindow is how far ahead timers are taken into memory. Default 5 minutes.
+	// TimerWindow is how far ahead timers are loaded into memory. Default 5 minutes.
 	TimerWindow time.Duration
-	// MaxPrepared bounds the transactional messages that wait for a decision; each takes some 200 bytes of memory. Default 100,000.
+	// MaxPrepared is the maximum number of undecided transactional messages; each takes about 200 bytes of memory.
+	// Default 100,000.
 	MaxPrepared int
 	// MetadataBytes bounds the metadata of one committed offset. Default 4096 (Kafka's offset.metadata.max.bytes).
 	MetadataBytes int
@@ -89,7 +90,7 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// Validate says what is wrong with options that have their defaults.
+// Validate checks options to which WithDefaults has been applied.
 func (o Options) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -98,8 +99,8 @@ func (o Options) Validate() error {
 		}
 	}
 	errs = append(errs, o.Log.Validate())
-	check(o.Log.CommandBytes <= maxCommandBytes, "command bytes are %d, the index describes at most %d", o.Log.CommandBytes, maxCommandBytes)
-	check(o.Log.SegmentBytes <= maxSegmentBytes, "segment bytes are %d, the index describes at most %d", o.Log.SegmentBytes, int64(maxSegmentBytes))
+	check(o.Log.CommandBytes <= maxCommandBytes, "command bytes are %d, the index supports at most %d", o.Log.CommandBytes, maxCommandBytes)
+	check(o.Log.SegmentBytes <= maxSegmentBytes, "segment bytes are %d, the index supports at most %d", o.Log.SegmentBytes, int64(maxSegmentBytes))
 	check(o.AppendWait > 0, "append wait is %v, must be positive", o.AppendWait)
 	check(o.IndexFiles > 0, "index files are %d, must be positive", o.IndexFiles)
 	check(o.KeyTableBytes > 0 && o.KeyFiles > 0, "key table bytes %d and key files %d must be positive", o.KeyTableBytes, o.KeyFiles)
@@ -115,7 +116,7 @@ func (o Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// What the fixed layouts of commands and index entries can hold.
+// Limits imposed by the fixed layouts of commands and index entries.
 const (
 	maxCommandBytes  = 1<<26 - 1
 	maxSegmentBytes  = 1<<32 - 1
@@ -123,8 +124,8 @@ const (
 	maxGroupBytes    = 1<<15 - 1
 )
 
-// Limits are the options that may change while a store is open. Those that bound what is written travel inside commands or are asked
-// before one is proposed, so that what the log has stays as it is.
+// Limits are the options that can change while a store is open. Limits on writes are carried inside commands or checked
+// before proposing, so a change does not affect entries already in the log.
 type Limits struct {
 	MaxDelay          time.Duration // Options.MaxDelay
 	MaxPrepared       int           // Options.MaxPrepared
@@ -133,7 +134,7 @@ type Limits struct {
 	Log               raftlog.Live  // of Options.Log
 }
 
-// limits are those of the options.
+// limits extracts the Limits from the options.
 func (o *Options) limits() *Limits {
 	return &Limits{
 		MaxDelay: o.MaxDelay, MaxPrepared: o.MaxPrepared, MetadataBytes: o.MetadataBytes, RetentionInterval: o.RetentionInterval,
@@ -141,7 +142,7 @@ func (o *Options) limits() *Limits {
 	}
 }
 
-// With returns options with other limits.
+// With returns a copy of the options with the given limits.
 func (o Options) With(l Limits) Options {
 	o.MaxDelay, o.MaxPrepared, o.MetadataBytes, o.RetentionInterval = l.MaxDelay, l.MaxPrepared, l.MetadataBytes, l.RetentionInterval
 	o.Log = o.Log.With(l.Log)
@@ -159,5 +160,5 @@ func (s *Store) SetLimits(l Limits) error {
 	return s.log.Configure(s.limits.Load().Log)
 }
 
-// InjectedFaults are deliberate faults that a simulation must detect. Nothing but the tests of test/sim sets them.
+// InjectedFaults are deliberate faults that a simulation must detect. Only the tests in test/sim set them.
 type InjectedFaults = state.Faults

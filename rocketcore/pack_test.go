@@ -16,7 +16,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// packAll packs all closed segments, however much is needed of them, and all packs anew. It returns how many packs there are.
+// packAll packs all closed segments, regardless of their retained share, and repacks all packs. It returns the number
+// of packs.
 func (s *Store) packAll(t testing.TB) int {
 	t.Helper()
 	n, err := s.tryPackAll()
@@ -41,8 +42,8 @@ func (s *Store) tryPackAll() (int, error) {
 	return n, err
 }
 
-// TestPackingPowerLoss fails the operations of packing, one after the other, in several ways: nothing that is kept is lost, and
-// packing goes on after the restart. Then a third of it expires, and the packs are made smaller under the same faults.
+// TestPackingPowerLoss fails each file operation of packing in turn, in several ways. No retained record is lost, and
+// packing resumes after the restart. Then a third of the data expires, and the packs shrink under the same faults.
 func TestPackingPowerLoss(t *testing.T) {
 	q, waiting := testQueue(1, 0), testQueue(1, 1)
 	fs := vfs.NewFault(1)
@@ -80,7 +81,7 @@ func TestPackingPowerLoss(t *testing.T) {
 		for trial := range (vfs.Plan{Seed: 1, Base: fs, Tears: -1, Losses: []vfs.Loss{vfs.DropUnsynced, vfs.RandomLoss(7)}}).Trials() {
 			trials++
 			if s, err := Open(config(trial.FS)); err == nil {
-				_, _ = s.tryPackAll() // its disk is gone in the middle of it
+				_, _ = s.tryPackAll() // the disk fails during packing
 				_ = s.Close()
 			}
 			for loss, after := range trial.Reboots() {
@@ -110,9 +111,9 @@ func TestPackingPowerLoss(t *testing.T) {
 	}
 }
 
-// TestPacksFreeTheLog writes much that expires soon beside what waits or is kept for long, and wants the log's first segments
-// back, and everything that is needed to be found as before: also after a restart, without index files, and when its time has
-// come.
+// TestPacksFreeTheLog interleaves short-lived records with delayed and long-lived ones. The first segments must be
+// freed, and all retained records must still be found: also after a restart, without index files, and when they fall
+// due.
 func TestPacksFreeTheLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		q, noise, clock := testQueue(1, 0), testQueue(2, 0), &skipClock{}
@@ -152,7 +153,7 @@ func TestPacksFreeTheLog(t *testing.T) {
 		round('a')
 		clock.skipTo(days(1), time.Sleep)
 		first, packs := round('b')
-		if first < 5 || packs != 2 { // of the first, and of that in which one fell due
+		if first < 5 || packs != 2 { // the first segment, and the one with a delivery
 			t.Fatalf("the log begins with segment %d, and there are %d packs", first, packs)
 		}
 		if size := s.Log().Segments()[0].Bytes; size > 10<<10 {
@@ -196,7 +197,7 @@ func TestPacksFreeTheLog(t *testing.T) {
 	})
 }
 
-// TestReadWhilePacking reads, looks up and searches while segments turn into packs, shrink and go.
+// TestReadWhilePacking reads, looks up and searches while segments are packed, shrunk and deleted.
 func TestReadWhilePacking(t *testing.T) {
 	cfg := testConfig(vfs.NewMemory())
 	cfg.Options.Log.SegmentBytes, cfg.Options.Log.CheckpointBytes = 64<<10, 24<<10
@@ -254,8 +255,9 @@ func TestReadWhilePacking(t *testing.T) {
 	}
 }
 
-// TestSpaceComesBackInOneRound writes a topic that is kept for ever beside one whose records go: their space is there after one round, the other
-// topic can be read, and its packs become few. Packs that were made while older nodes were in the cluster are put together with the others.
+// TestSpaceIsFreedInOneRound interleaves a topic with unlimited retention and one whose records expire. One round frees
+// the expired space, the first topic stays readable, and its packs are merged, including packs written while older
+// nodes were in the cluster.
 func TestSpaceComesBackInOneRound(t *testing.T) {
 	cfg, kept, gone, older := testConfig(vfs.NewMemory()), testQueue(1, 0), testQueue(2, 0), true
 	cfg.Options.Log.SegmentBytes, cfg.Options.Log.CheckpointBytes = 64<<10, 24<<10
@@ -272,7 +274,7 @@ func TestSpaceComesBackInOneRound(t *testing.T) {
 			mustAppend(t, s, Append{Queue: gone, Batch: batchOf(1, strings.Repeat("x", 4000))})
 			n++
 		}
-		for range 2 { // the log drops what is below the older of two checkpoints
+		for range 2 { // the log drops entries below the older of two checkpoints
 			if err := s.log.Checkpoint(); err != nil {
 				t.Fatal(err)
 			}
@@ -291,7 +293,7 @@ func TestSpaceComesBackInOneRound(t *testing.T) {
 				files[g.Merged] = true
 			}
 		}
-		// Three segments, and what packs take beside the records.
+		// Allow three segments plus the packs' overhead.
 		if bytes := s.LogBytes(); bytes > int64(n)*4200+(192<<10)+int64(packs)*(9<<10) {
 			t.Errorf("after %d records of 4000 bytes that are kept, the log has %d bytes", n, bytes)
 		}
@@ -315,7 +317,7 @@ func TestSpaceComesBackInOneRound(t *testing.T) {
 	verifyFiles(t, s)
 }
 
-// A new replica gets the packs with the snapshot that it comes from.
+// A new replica receives the packs with its snapshot.
 func TestPacksTravel(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, kept, gone := context.Background(), testQueue(1, 0), testQueue(2, 0)
@@ -365,7 +367,7 @@ func TestPacksTravel(t *testing.T) {
 	})
 }
 
-// verifyFiles ends a store and has inspectors look for damage in all its files.
+// verifyFiles closes a store and checks all its files for corruption.
 func verifyFiles(t *testing.T, s *Store) {
 	t.Helper()
 	if err := s.Close(); err != nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// queuesPerCommand keeps commands about queues small.
+// queuesPerCommand limits the number of queues in one command.
 const queuesPerCommand = 4096
 
-// OpenQueues makes queues; those that exist stay as they are. It returns when they can be appended to. It does not wait behind appends that
-// are queued: whoever creates a topic waits for it, and nothing that was proposed before can be about these queues.
+// OpenQueues creates queues, leaving existing ones unchanged, and returns when they accept appends. It bypasses queued
+// appends, because a client is waiting for the topic and no earlier proposal can refer to these queues.
 func (s *Store) OpenQueues(ctx context.Context, queues []message.Queue) error {
 	for part := range slices.Chunk(queues, queuesPerCommand) {
 		c := state.Propose(&state.OpenQueues{Queues: part})
@@ -26,8 +26,8 @@ func (s *Store) OpenQueues(ctx context.Context, queues []message.Queue) error {
 	return nil
 }
 
-// DeleteQueues deletes queues with all that they hold; those that don't exist are no error. Nothing of them is served from
-// the moment it returns; the disk gets its space back soon after, as far as whole segments become empty.
+// DeleteQueues deletes queues and their records; missing queues are ignored. Once it returns, none of their records are
+// served. Disk space is freed shortly afterwards, for segments that become empty.
 func (s *Store) DeleteQueues(ctx context.Context, queues []message.Queue) error {
 	for part := range slices.Chunk(queues, queuesPerCommand) {
 		if _, err := s.run(ctx, &state.DeleteQueues{Queues: part}); err != nil {
@@ -37,30 +37,30 @@ func (s *Store) DeleteQueues(ctx context.Context, queues []message.Queue) error 
 	return nil
 }
 
-// Trim deletes a queue's records below offset to (Kafka's DeleteRecords) and returns the new start, which is higher than to
-// if it was before. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if to lies beyond the end.
+// Trim deletes a queue's records below offset to (Kafka's DeleteRecords) and returns the start offset, which may
+// already have been higher than to. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if to is beyond the end.
 func (s *Store) Trim(ctx context.Context, q message.Queue, to message.Offset) (message.Offset, error) {
 	t := s.TrimAll(ctx, []Trimming{{q, to}})[0]
 	return t.Start, t.Err
 }
 
-// Trimming asks for a new start of a queue.
+// TrimRequest is a request to advance the start offset of a queue.
 type Trimming struct {
 	Queue message.Queue
 	To    message.Offset
 }
 
-// Trimmed is what became of a Trimming: the queue's start now, as far as it is known, and the errors of Trim.
+// TrimResult is the result of a TrimRequest: the queue's start offset, if known, and one of Trim's errors.
 type Trimmed struct {
 	Start message.Offset
 	Err   error
 }
 
-// TrimAll is Trim for many queues with few commands. It answers for each, in order.
+// TrimAll trims many queues with few commands. It returns one result per request, in order.
 func (s *Store) TrimAll(ctx context.Context, wanted []Trimming) []Trimmed {
 	out := make([]Trimmed, len(wanted))
 	var trims []state.NewStart
-	var place []int // in out, of each of trims
+	var place []int // index in out of each element of trims
 	for i, w := range wanted {
 		t, ok, err := s.planTrim(w, &out[i].Start)
 		if out[i].Err = err; ok && err == nil {
@@ -85,7 +85,7 @@ func (s *Store) TrimAll(ctx context.Context, wanted []Trimming) []Trimmed {
 	return out
 }
 
-// planTrim makes a trim, unless the queue starts there already or later (false).
+// planTrim prepares a trim. ok is false if the queue already starts at or after the offset.
 func (s *Store) planTrim(w Trimming, start *message.Offset) (t state.NewStart, ok bool, err error) {
 	err = s.withView(w.Queue, func(v *view) (err error) {
 		t, ok, err = s.planTrimOf(v, w, start)
@@ -116,7 +116,7 @@ func (s *Store) trimAll(ctx context.Context, starts []state.NewStart) (state.Tri
 	}
 	out, ok := answer.(state.Trimmed)
 	if !ok || len(out) != len(starts) {
-		return nil, fmt.Errorf("result %T: %w", answer, ErrFailed)
+		return nil, fmt.Errorf("unexpected result type %T: %w", answer, ErrFailed)
 	}
 	return out, nil
 }
@@ -128,36 +128,37 @@ func (s *Store) Queues() []message.Queue {
 	return keys
 }
 
-// Bounds are a queue's limits.
+// Bounds holds a queue's offset range and size.
 type Bounds struct {
-	Start message.Offset // first that is kept
-	End   message.Offset // next to be assigned: high watermark and end of log in one, since all that is applied is committed
-	// Stable is the last stable offset: below it no transaction of Kafka is open.
+	Start message.Offset // first retained offset
+	End   message.Offset // next offset; both high watermark and log end offset, since applied entries are committed
+	// Stable is the last stable offset: no Kafka transaction is open below it.
 	Stable message.Offset
-	// MaxTime is the greatest record time ever appended, in ms; -1 if there was none.
+	// MaxTime is the highest record timestamp ever appended, in ms, or -1 if there is none.
 	MaxTime int64
-	// Bytes is what the queue's kept records take, and Written what all that it ever had took in the log.
+	// Bytes is the size of the queue's retained records. Written is the total size of all records ever appended to it.
 	Bytes, Written int64
 }
 
-// Bounds returns a queue's limits as applied here. For an answer that no newer one precedes anywhere, call Barrier first.
+// Bounds returns a queue's bounds as applied on this replica. For a linearizable result, call Barrier first.
 func (s *Store) Bounds(q message.Queue) (Bounds, error) {
 	v, err := s.machine.view(q)
 	return Bounds{Start: v.start, End: v.end, Stable: v.stable, MaxTime: v.maxTime, Bytes: v.kept, Written: v.total}, err
 }
 
-// Size is how much a queue ever got.
+// Size holds the totals ever appended to a queue.
 type Size struct {
 	Queue   message.Queue
 	Records int64
 	Bytes   int64
-	Delayed int64 // batches that wait for their time
+	Delayed int64 // batches that are not due yet
 }
 
-// sizesPerLook bounds what one look at the shard's queues holds up the appliers for.
+// sizesPerScan limits the queues visited per lock acquisition, because the lock blocks apply.
 const sizesPerLook = 256
 
-// EachSize visits all queues, in no order. Visit is called under the store's lock: it must be fast and call nothing here.
+// EachSize visits all queues in no particular order. visit runs under the store's lock: it must be fast and must not
+// call the store.
 func (s *Store) EachSize(visit func(Size)) {
 	m := s.machine
 	for from, more := uint32(0), true; more; {
@@ -169,23 +170,23 @@ func (s *Store) EachSize(visit func(Size)) {
 	}
 }
 
-// Producer is what a queue knows of an idempotent producer.
+// Producer is the state of an idempotent producer in a queue.
 type Producer struct {
 	ID           int64
 	Epoch        int16
 	LastSequence int32 // of the last record of its last batch
 	LastTime     int64 // log time of its last batch, ms
-	// Transaction is the first offset of its open transaction, -1 if none is, and CoordinatorEpoch that of whoever ended the last one, -1 if
-	// none has ended.
+	// Transaction is the first offset of the producer's open transaction, or -1. CoordinatorEpoch is the epoch of the
+	// coordinator that ended its last transaction, or -1.
 	Transaction      message.Offset
 	CoordinatorEpoch int32
 }
 
-// producersPerLook bounds what one look at the shard's producers holds up the appliers for.
+// producersPerScan limits the producers visited per lock acquisition, because the lock blocks apply.
 const producersPerLook = 16 << 10
 
-// Producers lists the idempotent producers that queues know, by their ids; a queue without any is not in the result. It
-// looks at all producers of the shard, some at a time, so that one that comes or goes meanwhile may be in it or not.
+// Producers lists the idempotent producers of each queue, sorted by ID, and omits queues that have none. It scans the
+// shard's producers in chunks, so a producer that is added or removed concurrently may or may not be listed.
 func (s *Store) Producers(queues []message.Queue) map[message.Queue][]Producer {
 	found := map[message.Queue][]Producer{}
 	wanted := s.machine.ids(queues)
@@ -204,7 +205,7 @@ func (s *Store) Producers(queues []message.Queue) map[message.Queue][]Producer {
 	return found
 }
 
-// ids are the ids of queues, which are never used again for another.
+// ids maps queue IDs to the given queues. IDs are never reused.
 func (m *machine) ids(queues []message.Queue) map[uint64]message.Queue {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -217,7 +218,7 @@ func (m *machine) ids(queues []message.Queue) map[uint64]message.Queue {
 	return byID
 }
 
-// someProducers looks at the producers from one place on, and says where to go on.
+// someProducers visits a chunk of producers starting at a cursor, and returns the next cursor.
 func (m *machine) someProducers(from uint32, yield func(state.ProducerKey, *state.Producer)) (next uint32, more bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -11,51 +11,54 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ReadOptions bound a Read.
+// ReadOptions controls a Read.
 type ReadOptions struct {
-	// MaxBytes bounds the sum of the batches and their attributes. It is capped by Options.ReadBytes.
+	// MaxBytes limits the total size of the batches and their attributes. It is capped by Options.ReadBytes.
 	MaxBytes int
 	// MinOne returns the first batch even if it exceeds MaxBytes (Kafka's fetch rule).
 	MinOne bool
-	// MaxBatches bounds the number of batches; 0 = no bound but MaxBytes.
+	// MaxBatches limits the number of batches. 0 means unlimited.
 	MaxBatches int
-	// MaxRecords ends the read with the batch that has as many records from the offset on; 0 = no bound but the others.
+	// MaxRecords ends the read with the batch that reaches this many records, counted from the offset. 0 means
+	// unlimited.
 	MaxRecords int
-	// MaxSkipped bounds the batches that Want may pass over in one call; 0 = 16,384.
+	// MaxSkipped limits the batches that Want may skip in one call. The default is 16,384.
 	MaxSkipped int
-	// Want, if set, is asked by tag hash which batches to read; known is false if the reader has to look inside. What it
-	// declines is skipped without touching the disk, and Next moves past it.
+	// Want, if set, selects batches by tag hash; known is false if the batch must be decoded to find its tags. Other
+	// batches are skipped without a disk read, and Next moves past them.
 	Want func(tagHash int64, known bool) bool
-	// Records says that the caller looks at records and attributes alone, by Store.EachRecord or EachMessage: a batch whose records are
-	// in memory is then not read again, and comes without Batch and Attributes. A consumer that takes thirty messages at a time of a
-	// batch of thousands would read it a hundred times.
+	// Records indicates that the caller uses only records and attributes, through Store.EachRecord or EachMessage. A
+	// batch whose decoded records are cached is then not read again, and is returned without Batch and Attributes.
+	// Otherwise a consumer that takes thirty messages at a time from a batch of thousands would read it a hundred
+	// times.
 	Records bool
-	// Isolation says what is seen of Kafka's transactions.
+	// Isolation is the isolation level for Kafka transactions.
 	Isolation Isolation
 }
 
 const defaultMaxSkipped = 16384
 
-// ReadResult is a run of a queue's batches, in order of offsets.
+// ReadResult holds consecutive batches of a queue, in offset order.
 type ReadResult struct {
 	Batches []Found
-	// Next is where to go on: behind the last batch that was returned or skipped; from, if there was none.
+	// Next is the offset after the last batch returned or skipped, or from if there was none.
 	Next message.Offset
-	// Start and End are the queue's bounds at the time of the read: the first offset that is kept, and the next to be
+	// Start and End are the queue's bounds at the time of the read: the first retained offset and the next offset to be
 	// assigned. Everything below End is committed.
 	Start, End message.Offset
-	// Stable is the last stable offset: no transaction is open below it. Readers of what was committed get no further.
+	// Stable is the last stable offset: no transaction is open below it. Read-committed readers stop there.
 	Stable message.Offset
-	// Aborted are the aborted transactions that Batches have a part of, by their first offsets; with ReadCommitted alone.
+	// Aborted lists the aborted transactions that overlap Batches, sorted by first offset. It is set only with
+	// ReadCommitted.
 	Aborted []Aborted
-	// Bytes is what the queue's kept records took in the log at the time of the read, like Bounds.Bytes.
+	// Bytes is the size of the queue's retained records at the time of the read, like Bounds.Bytes.
 	Bytes int64
 
-	memory *reading // nil: nothing, or given back
+	memory *reading // nil if empty or released
 }
 
-// Release gives the memory of Batches back for other reads. It need not be called; after it, neither they nor their
-// attributes must be used any more. Records that Store.Records returned stay valid.
+// Release returns the memory of Batches to the pool. Calling it is optional. Afterwards, the batches and their
+// attributes must not be used; records returned by Store.Records stay valid.
 func (r *ReadResult) Release() {
 	if r.memory != nil {
 		r.memory.release()
@@ -67,32 +70,33 @@ func (r *ReadResult) Release() {
 type Found struct {
 	Queue      message.Queue
 	BaseOffset message.Offset
-	// Count is how many offsets the batch takes: the one behind it is BaseOffset + Count. It has a record for each, unless it was compacted.
+	// Count is the number of offsets that the batch spans, so the next batch starts at BaseOffset + Count. Each offset
+	// has a record unless the batch was compacted.
 	Count int
-	// Batch is the caller's own copy. Its base offset and leader epoch are not stamped; with log append time, its time and
-	// CRC are.
+	// Batch is the caller's own copy. Its base offset and leader epoch are not set; with log append time, its timestamp
+	// and CRC are.
 	Batch      message.Batch
-	Attributes []byte // those of RocketMQ, for message.DecodeAttributes; nil if a Kafka client wrote the batch
-	// Position is that of the first record; record i has Position + i.
+	Attributes []byte // RocketMQ attributes, for message.DecodeAttributes; nil for Kafka batches
+	// Position is the position of the first record; record i has Position + i.
 	Position message.Position
-	// Prepared is where the batch became a transactional message, if it was one. Home is the queue for which it was stored then: another
-	// one than Queue, if nobody decided about it.
+	// Prepared is the position at which the batch was stored as a transactional message, if it was one. OriginalQueue
+	// is the queue for which it was stored; it differs from Queue if the message was discarded without a decision.
 	Prepared   message.Position
 	Home       message.Queue
-	Due        int64        // when the batch was due, if it was delayed, ms
+	Due        int64        // due time of a delayed batch, ms
 	Time       int64        // log time, ms
-	Term       raftlog.Term // leadership under which it was stored; Kafka's leader epoch follows from it
+	Term       raftlog.Term // leader term when stored; determines Kafka's leader epoch
 	TagHash    int64
 	HasTagHash bool
-	Size       int // bytes that it takes in the log
+	Size       int // size in the log
 
 	lost    bool          // an offline repair has removed its records
-	left    int           // records, if the batch was compacted
-	command []byte        // the whole append command, if the loader was to show it
-	kept    *decodedBatch // if its records are in memory and it was not read
+	left    int           // remaining records, if the batch was compacted
+	command []byte        // the whole append command, if loader.whole is set
+	kept    *decodedBatch // cached records, if the batch was not read from disk
 }
 
-// IsControl says that the batch is a mark of Kafka's transactions and holds no messages.
+// IsControl reports whether the batch is a Kafka transaction marker, which holds no messages.
 func (f *Found) IsControl() bool {
 	if f.kept != nil {
 		return f.kept.control
@@ -100,14 +104,15 @@ func (f *Found) IsControl() bool {
 	return f.Batch.IsControl()
 }
 
-// End is the offset behind the batch.
+// End returns the offset after the batch.
 func (f *Found) End() message.Offset { return f.BaseOffset + message.Offset(f.Count) }
 
-// Read returns batches from the one that holds offset from, up to what is committed and applied here. It never waits for
-// more. From may lie inside a batch, which is then returned whole. From equal to the end gives an empty result.
+// Read returns batches starting with the one that holds offset from, up to the last entry applied on this replica. It
+// never waits. If from is inside a batch, the whole batch is returned. If from equals the end offset, the result is
+// empty.
 //
-// Errors: ErrUnknownQueue; ErrOffsetOutOfRange (the result's Start and End are set); ErrCorrupt, never beside bytes that
-// failed a check: batches before the damage are returned by this call, the error by the next.
+// Errors: ErrUnknownQueue; ErrOffsetOutOfRange (the result's Start and End are set); ErrCorrupt. Corrupt bytes are
+// never returned: this call returns the batches before the corruption, and the next call returns the error.
 func (s *Store) Read(q message.Queue, from message.Offset, o ReadOptions) (ReadResult, error) {
 	for {
 		v, err := s.machine.view(q)
@@ -116,7 +121,7 @@ func (s *Store) Read(q message.Queue, from message.Offset, o ReadOptions) (ReadR
 		}
 		result := ReadResult{Next: from, Start: v.start, End: v.end, Stable: v.stable, Bytes: v.kept}
 		if from < v.start || from > v.end {
-			return result, fmt.Errorf("offset %d of queue %s, which has %d to %d: %w", from, q, v.start, v.end, ErrOffsetOutOfRange)
+			return result, fmt.Errorf("offset %d of queue %s, whose range is %d to %d: %w", from, q, v.start, v.end, ErrOffsetOutOfRange)
 		}
 		if o.Isolation != ReadUncommitted {
 			v.end = v.stable
@@ -128,33 +133,33 @@ func (s *Store) Read(q message.Queue, from message.Offset, o ReadOptions) (ReadR
 		if err == nil || !s.machine.moved(&v, from) {
 			return result, err
 		}
-		// The log's beginning passed from, or a snapshot replaced the log, while it was read: look again.
+		// Retention passed from, or a snapshot replaced the log, during the read: retry.
 		result.Release()
 	}
 }
 
-// ReadVerified is Read for consumers, who give up their place when they hear that an offset does not exist. This replica may be behind the
-// others, so it calls an offset out of range that lies beyond its end only when a barrier has shown that they don't have it either. Errors
-// are also those of Barrier.
+// ReadVerified is Read for consumers, which reset their position when an offset is out of range. This replica may be
+// lagging, so it reports an offset beyond its end as out of range only after a barrier has confirmed that. It also
+// returns the errors of Barrier.
 func (s *Store) ReadVerified(ctx context.Context, q message.Queue, from message.Offset, o ReadOptions) (ReadResult, error) {
 	got, err := s.Read(q, from, o)
 	if !errors.Is(err, ErrOffsetOutOfRange) || from < got.Start {
 		return got, err
 	}
 	if err := s.Barrier(ctx); err != nil {
-		return ReadResult{Next: from}, fmt.Errorf("offset %d of queue %s, of which this replica has %d to %d: %w", from, q, got.Start, got.End, err)
+		return ReadResult{Next: from}, fmt.Errorf("offset %d of queue %s, whose range on this replica is %d to %d: %w", from, q, got.Start, got.End, err)
 	}
 	return s.Read(q, from, o)
 }
 
-// readView reads what a view shows. It is a function of its own so that a look at a queue without news costs no memory.
+// readView reads from a view. It is a separate function so that polling a queue without new records does not allocate.
 func (s *Store) readView(v view, from message.Offset, o ReadOptions, result *ReadResult) error {
 	if from < v.logged {
 		err := s.readFiles(&v, from, o, result)
 		if err != nil || len(result.Batches) > 0 || result.Next < v.logged || v.logged >= v.end {
 			return err
 		}
-		result.Release() // nothing is left there
+		result.Release() // the files have no more batches
 		from = v.logged
 	}
 	memory := readings.Get().(*reading)
@@ -198,9 +203,9 @@ type picker struct {
 	picked  []place
 	taken   int // batches
 	bytes   int
-	records int // from the offset on
+	records int // counted from the offset
 	skipped int
-	seen    bool // the batch at from
+	seen    bool // the batch at from was found
 }
 
 func (p *picker) pick() error {
@@ -212,7 +217,7 @@ func (p *picker) pick() error {
 	return err
 }
 
-// bound puts the defaults in place of bounds that are not set.
+// bound replaces unset limits with their defaults.
 func (p *picker) bound() {
 	o := &p.options
 	if o.MaxBytes = min(o.MaxBytes, p.store.options.ReadBytes); o.MaxBatches <= 0 {
@@ -223,7 +228,7 @@ func (p *picker) bound() {
 	}
 }
 
-// run picks from one run. It returns whether to go on with the next one.
+// run picks batches from one run. It reports whether to continue with the next run.
 func (p *picker) run(l index.Leaf, r index.Run) (bool, error) {
 	at, err := l.SearchOffset(r, int64(p.next))
 	if err != nil {
@@ -258,7 +263,7 @@ func (p *picker) take(l index.Leaf, e *index.Entry) (bool, error) {
 	return true, nil
 }
 
-// choose says whether the next batch is wanted, and whether the read goes on with it at all.
+// choose reports whether the next batch is wanted, and whether the read continues.
 func (p *picker) choose(tag int64, known bool, size int) (wanted, more bool) {
 	if p.options.Want != nil && !p.options.Want(tag, known) {
 		p.skipped++
@@ -273,7 +278,7 @@ func (p *picker) took(size, records int) {
 	p.records += records
 }
 
-// full says that a batch of so many bytes does not fit any more.
+// full reports whether a batch of the given size would exceed the limits.
 func (p *picker) full(size int) bool {
 	if p.taken >= p.options.MaxBatches || p.options.MaxRecords > 0 && p.records >= p.options.MaxRecords {
 		return true
@@ -282,5 +287,5 @@ func (p *picker) full(size int) bool {
 }
 
 func (p *picker) hole() error {
-	return fmt.Errorf("the index of queue %s has nothing at offset %d, below its end %d: %w", p.view.key, p.next, p.view.end, ErrCorrupt)
+	return fmt.Errorf("index of queue %s has no entry at offset %d, below its end offset %d: %w", p.view.key, p.next, p.view.end, ErrCorrupt)
 }

@@ -9,25 +9,25 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Isolation says what a reader sees of Kafka's transactions.
+// Isolation is a reader's isolation level for Kafka transactions.
 type Isolation uint8
 
 const (
-	// ReadUncommitted shows everything: records of open and aborted transactions, and the control batches that end them.
+	// ReadUncommitted returns everything: records of open and aborted transactions, and transaction markers.
 	ReadUncommitted Isolation = iota
-	// ReadCommitted ends where the first open transaction begins. ReadResult.Aborted says which of the batches are to be passed over.
+	// ReadCommitted stops at the first open transaction. ReadResult.Aborted identifies the batches to skip.
 	ReadCommitted
-	// ReadMessages shows what was committed, and nothing else.
+	// ReadMessages returns only committed records, without transaction markers.
 	ReadMessages
 )
 
-// Aborted is an aborted transaction, of which a read has brought a part.
+// Aborted is an aborted transaction that overlaps a read.
 type Aborted struct {
-	Producer int64          // its id
+	Producer int64          // producer ID
 	First    message.Offset // of the transaction's first record in the queue
 }
 
-// producer says whose transaction a batch belongs to; false if it is of none.
+// producer returns the batch's producer ID and whether the batch is transactional.
 func (f *Found) producer() (id int64, transactional bool) {
 	if f.kept != nil {
 		return f.kept.producer, f.kept.transactional
@@ -35,7 +35,7 @@ func (f *Found) producer() (id int64, transactional bool) {
 	return f.Batch.ProducerID(), f.Batch.IsTransactional()
 }
 
-// isolate leaves what a reader is to see, and says what else it has to know.
+// isolate applies the isolation level: it filters the batches or lists the aborted transactions.
 func (s *Store) isolate(v *view, o *ReadOptions, r *ReadResult) error {
 	if o.Isolation == ReadUncommitted {
 		return nil
@@ -62,8 +62,8 @@ func (s *Store) isolate(v *view, o *ReadOptions, r *ReadResult) error {
 	return nil
 }
 
-// firstTransactional is the number of the first batch that belongs to a transaction. There mostly is none, and then that is all that
-// transactions cost a reader.
+// firstTransactional returns the index of the first transactional batch, or len(batches). Usually there is none, and
+// this scan is the only cost of transactions to a reader.
 func firstTransactional(batches []Found) int {
 	for i := range batches {
 		if _, transactional := batches[i].producer(); transactional {
@@ -73,9 +73,10 @@ func firstTransactional(batches []Found) int {
 	return len(batches)
 }
 
-// dropAborted clears the batches of aborted transactions, and the control batches that end them. Ends are those of the batches' transactions.
+// dropAborted clears the batches and markers of aborted transactions. ends holds the endings of the batches'
+// transactions.
 func dropAborted(batches []Found, ends []index.Ending) {
-	aborted := map[int64]bool{} // the transaction of each producer that ends next, from the last batch back
+	aborted := map[int64]bool{} // outcome of each producer's next ending, scanning backwards
 	for i := len(batches) - 1; i >= 0; i-- {
 		f := &batches[i]
 		for ; len(ends) > 0 && ends[len(ends)-1].Last > int64(f.BaseOffset); ends = ends[:len(ends)-1] {
@@ -84,7 +85,7 @@ func dropAborted(batches []Found, ends []index.Ending) {
 		}
 		id, transactional := f.producer()
 		gone := transactional && aborted[id]
-		if f.IsControl() { // one that ends a transaction without records here is of no use to anybody
+		if f.IsControl() { // a marker of a transaction without records here is not needed
 			gone = len(ends) == 0 || ends[len(ends)-1].Last < int64(f.BaseOffset) || ends[len(ends)-1].Aborted
 		}
 		if gone {
@@ -93,9 +94,10 @@ func dropAborted(batches []Found, ends []index.Ending) {
 	}
 }
 
-// endings finds the ends of the transactions of which some batches are a part, in order of offsets. All of them have ended.
+// endings finds the endings of the transactions that the batches belong to, in offset order. All of these transactions
+// have ended.
 func (s *Store) endings(v *view, batches []Found) (ends []index.Ending, err error) {
-	open := map[int64]int64{} // producers whose transaction's end was not seen yet, with the offset of its last batch that has records
+	open := map[int64]int64{} // producers whose ending is not found yet → offset of their last data batch
 	for i := range batches {
 		f := &batches[i]
 		id, transactional := f.producer()
@@ -127,12 +129,12 @@ func (s *Store) endings(v *view, batches []Found) (ends []index.Ending, err erro
 		return more, err
 	})
 	if err == nil && len(open) > 0 && !s.machine.faults.UnstableReads {
-		err = fmt.Errorf("the index of queue %s does not say how %d transactions ended that wrote to offsets %d to %d: %w", v.key, len(open), next, end-1, ErrCorrupt)
+		err = fmt.Errorf("index of queue %s lacks the outcome of %d transactions that wrote to offsets %d to %d: %w", v.key, len(open), next, end-1, ErrCorrupt)
 	}
 	return ends, err
 }
 
-// committed says whether a batch is there for those who read messages.
+// committed reports whether a batch is visible under ReadMessages.
 func (s *Store) committed(v *view, f *Found) (bool, error) {
 	if _, transactional := f.producer(); !transactional {
 		return true, nil
@@ -141,13 +143,13 @@ func (s *Store) committed(v *view, f *Found) (bool, error) {
 		return false, nil
 	}
 	if f.left > 0 {
-		return true, nil // what was aborted does not stay when a queue is compacted
+		return true, nil // compaction removes aborted batches
 	}
 	ends, err := s.endings(v, []Found{*f})
 	return err == nil && !ends[len(ends)-1].Aborted, err
 }
 
-// onlyCommitted is ErrNotFound for a batch that is not there for those who read messages.
+// onlyCommitted returns ErrNotFound for a batch that is not visible under ReadMessages.
 func (s *Store) onlyCommitted(f *Found) error {
 	if _, transactional := f.producer(); !transactional {
 		return nil

@@ -12,13 +12,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// The old part of a compacted queue lies in files of its own, the rest in the log, which view.logged tells apart. Offsets are missing in the
-// files: a read goes on with the next batch that is left, and behind the last one with the log.
+// The old part of a compacted queue is stored in separate files and the rest in the log; view.logged is the boundary.
+// The files have offset gaps: a read continues with the next remaining batch, and after the last one, with the log.
 
-// roomBytes is how much memory a read takes at a time for batches of the files: most are small.
+// copyChunkBytes is the allocation unit for batches copied from compacted files, most of which are small.
 const roomBytes = 64 << 10
 
-// copyOf copies what a scan shows.
+// copyOf copies bytes that are valid only during a scan.
 func (l *loader) copyOf(b []byte) []byte {
 	if len(b) > len(l.room) {
 		l.room = l.buffer(len(b))
@@ -32,7 +32,7 @@ func (l *loader) copyOf(b []byte) []byte {
 	return own
 }
 
-// compacted shows a batch of the files.
+// compacted converts a batch of the compacted files to a Found.
 func (l *loader) compacted(b *compacted.Batch) (Found, error) {
 	cmd, err := state.ReadAppend(l.copyOf(b.Append))
 	if err != nil {
@@ -48,7 +48,7 @@ func (l *loader) compacted(b *compacted.Batch) (Found, error) {
 	}, nil
 }
 
-// readFiles is readView for an offset that lies in the files. It may find nothing there any more: then the log is next.
+// readFiles is readView for an offset in the compacted files. If no batch remains there, the read continues in the log.
 func (s *Store) readFiles(v *view, from message.Offset, o ReadOptions, result *ReadResult) error {
 	memory := readings.Get().(*reading)
 	result.memory = memory
@@ -58,7 +58,7 @@ func (s *Store) readFiles(v *view, from message.Offset, o ReadOptions, result *R
 	found, end := memory.found[:0], v.logged
 	err := v.files.Scan(v.id, int64(from), func(b *compacted.Batch) (bool, error) {
 		if b.Base >= int64(v.logged) {
-			return false, nil // it was compacted since the view was made
+			return false, nil // compacted after the view was taken
 		}
 		f, err := l.compacted(b)
 		if err != nil {
@@ -76,11 +76,11 @@ func (s *Store) readFiles(v *view, from message.Offset, o ReadOptions, result *R
 		return true, nil
 	})
 	memory.found, result.Batches, result.Next = found, found, end
-	if o.Isolation == ReadMessages { // nothing that was aborted lies there
+	if o.Isolation == ReadMessages { // the files contain no aborted batches
 		result.Batches = slices.DeleteFunc(result.Batches, func(f Found) bool { return f.IsControl() })
 	}
 	if err != nil && p.next > from {
-		result.Next, err = p.next, nil // the next read tells
+		result.Next, err = p.next, nil // the next read reports the error
 	}
 	if err != nil {
 		result.Release()
@@ -89,7 +89,7 @@ func (s *Store) readFiles(v *view, from message.Offset, o ReadOptions, result *R
 	return nil
 }
 
-// fromFiles puts the engine's error before that of the files.
+// fromFiles wraps an error of the compacted files in the corresponding engine error.
 func (s *Store) fromFiles(err error) error {
 	switch {
 	case errors.Is(err, compacted.ErrDamaged):
@@ -101,7 +101,8 @@ func (s *Store) fromFiles(err error) error {
 	return err
 }
 
-// firstInFiles is the first batch of what find looks for in the files. If there is none, or only behind what the log has, it is empty.
+// firstInFiles returns the first batch that find matches in the compacted files. The batch is empty if there is no
+// match below v.logged.
 func (s *Store) firstInFiles(v *view, from message.Offset, find func(from int64) (*compacted.Batch, bool, error)) (*compacted.Batch, bool, error) {
 	if from >= v.logged {
 		return &compacted.Batch{}, false, nil
@@ -113,7 +114,7 @@ func (s *Store) firstInFiles(v *view, from message.Offset, find func(from int64)
 	return b, true, nil
 }
 
-// batchInFiles is the first batch that ends beyond an offset.
+// batchInFiles returns the first compacted batch that ends after an offset.
 func (s *Store) batchInFiles(v *view, from message.Offset) (*compacted.Batch, bool, error) {
 	return s.firstInFiles(v, from, func(from int64) (found *compacted.Batch, ok bool, err error) {
 		err = v.files.Scan(v.id, from, func(b *compacted.Batch) (bool, error) {
@@ -126,12 +127,13 @@ func (s *Store) batchInFiles(v *view, from message.Offset) (*compacted.Batch, bo
 	})
 }
 
-// storedInFiles is the first batch that was stored at or after a time of the log.
+// storedInFiles returns the first compacted batch stored at or after a log time.
 func (s *Store) storedInFiles(v *view, timeMs int64) (*compacted.Batch, bool, error) {
 	return s.firstInFiles(v, v.start, func(from int64) (*compacted.Batch, bool, error) { return v.files.StoredSince(v.id, from, timeMs) })
 }
 
-// entryInFiles is the first batch that an entry of the log, or a later one, brought. Nothing before the entry was stored after a time.
+// entryInFiles returns the first compacted batch from a given log entry or a later one. No earlier entry has a log time
+// after time.
 func (s *Store) entryInFiles(v *view, entry uint64, time int64) (*compacted.Batch, bool, error) {
 	b, ok, err := s.storedInFiles(v, time)
 	for err == nil && ok && b.Position.Index() < entry {
@@ -140,7 +142,7 @@ func (s *Store) entryInFiles(v *view, entry uint64, time int64) (*compacted.Batc
 	return b, ok, err
 }
 
-// offsetInFiles finds the first record whose time is at or after one.
+// offsetInFiles finds the first compacted record with a timestamp at or after timeMs.
 func (s *Store) offsetInFiles(v *view, timeMs int64) (message.Offset, int64, bool, error) {
 	l := loader{store: s, view: v}
 	for after, tries := v.start, 0; ; tries++ {
@@ -163,8 +165,9 @@ func (s *Store) offsetInFiles(v *view, timeMs int64) (message.Offset, int64, boo
 	}
 }
 
-// maxTimeInFiles is the greater of a time, if there is any, and the greatest of the records in the files. It need not read them unless the queue
-// begins within one, or one was replaced in part, and the greatest time was that of a record that went.
+// maxTimeInFiles returns the maximum of best (valid if any is set) and the timestamps in the compacted files. It scans
+// the files only if the record with the highest timestamp was removed, because the queue starts inside a file or a file
+// was partly replaced.
 func (s *Store) maxTimeInFiles(v *view, best int64, any bool) (int64, bool, error) {
 	claimed, some := best, any
 	for _, p := range v.files.Parts(v.id) {
@@ -199,7 +202,8 @@ func (s *Store) maxTimeInFiles(v *view, best int64, any bool) (int64, bool, erro
 	return best, any, s.fromFiles(err)
 }
 
-// lookupInFiles is lookup for what the log has no more. A position does not tell the queue, so it asks for all that have files.
+// lookupInFiles is lookup for records that are no longer in the log. A position does not identify the queue, so it
+// searches all queues that have compacted files.
 func (s *Store) lookupInFiles(p message.Position) (f Found, ordinal int, passed bool, err error) {
 	files := s.machine.openedFiles()
 	for _, id := range files.Queues() {
@@ -221,15 +225,15 @@ func (s *Store) lookupInFiles(p message.Position) (f Found, ordinal int, passed 
 		}
 		records, err := s.Records(&f)
 		if err == nil && !slices.ContainsFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal }) {
-			break // a later one took its place
+			break // superseded by a later record
 		}
 		return f, ordinal, false, nil
 	}
 	return Found{}, 0, false, ErrNotFound
 }
 
-// findInFiles looks for records with the key in what was compacted of the topic. There is no index of keys, so it reads the files, and no more
-// than findFileBytes of them, the latest part of each queue first.
+// findInFiles searches the compacted part of the topic for the key. That part has no key index, so it scans up to
+// findFileBytes of the files, the newest part of each queue first.
 func (f *finder) findInFiles() error {
 	files := f.store.machine.openedFiles()
 	queues := files.Queues()
@@ -256,10 +260,10 @@ func (f *finder) findInFiles() error {
 	return nil
 }
 
-// findFileBytes bounds what a search by key reads of compacted queues.
+// findFileBytes limits the bytes of compacted files that a search by key reads.
 const findFileBytes = 256 << 20
 
-// part looks for records with the key in a part of a queue. It returns false when there is enough.
+// part searches one part of a compacted queue for the key. It returns false when a limit is reached.
 func (f *finder) part(v *view, p compacted.Part, left *int64) (more bool, err error) {
 	var with []int64 // offsets of the latest batches that have the key
 	key := []byte(f.key)
@@ -273,7 +277,7 @@ func (f *finder) part(v *view, p compacted.Part, left *int64) (more bool, err er
 			return false, err
 		}
 		has := false
-		_ = cmd.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || bytes.Equal(k, key) }) // else it has no records to be found
+		_ = cmd.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || bytes.Equal(k, key) }) // an undecodable batch cannot match
 		if has {
 			if len(with) == 2*f.options.Max {
 				with = append(with[:0], with[f.options.Max:]...)

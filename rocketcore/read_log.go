@@ -11,9 +11,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Neighbouring batches are fetched with one read of the disk while the gaps between them, which hold other queues'
-// batches, are small: a system call costs about as much as copying 8 KiB. What is read in vain must not be more than
-// what is wanted, since it stays in memory as long as the batches do.
+// Neighbouring batches are fetched with one disk read as long as the gaps between them, which hold other queues'
+// batches, are small: a system call costs about as much as copying 8 KiB. The gaps must not total more than the wanted
+// bytes, because they stay in memory as long as the batches do.
 const (
 	gapBytes   = 8 << 10
 	wasteBytes = 16 << 10
@@ -24,19 +24,19 @@ type loader struct {
 	store   *Store
 	view    *view
 	records bool     // see ReadOptions
-	whole   bool     // show the commands, too
-	memory  *reading // gives the memory; nil: new memory is made, for as long as somebody likes
+	whole   bool     // also return the append commands
+	memory  *reading // pooled memory; if nil, buffers are allocated and never reused
 
-	// The log time of the batches from one entry to another, exclusive, of a segment: batches side by side often share it.
+	// Cached log time of the entries [timeFrom, timeEnd) of a segment. Adjacent batches often share it.
 	time              int64
 	segment           uint64
 	timeFrom, timeEnd uint64
 
-	room []byte // for batches that are copied
+	room []byte // unused buffer space for copyOf
 }
 
-// reading is the memory of one read, which serves others when it is released: clearing new memory costs a fifth of a large read,
-// and collecting it the more the smaller the reads are.
+// readBuffers is the pooled memory of one read. Zeroing new memory costs a fifth of a large read, and garbage
+// collection costs relatively more for small reads.
 type reading struct {
 	picked  []place
 	found   []Found
@@ -46,7 +46,7 @@ type reading struct {
 
 var readings = sync.Pool{New: func() any { return new(reading) }}
 
-// keptBatches bounds what a reading keeps for its next use.
+// keptBatches limits the slice capacity that a readBuffers keeps for reuse.
 const keptBatches = 1024
 
 func (r *reading) release() {
@@ -62,7 +62,7 @@ func (r *reading) release() {
 	readings.Put(r)
 }
 
-// load reads and verifies batches. On an error it returns those before it; the error only if there are none.
+// load reads and verifies batches. On an error, it returns the batches before it, or the error if there are none.
 func (l *loader) load(places []place) ([]Found, error) {
 	for i := range places {
 		if err := l.store.resolve(&places[i]); err != nil {
@@ -100,12 +100,12 @@ func (l *loader) load(places []place) ([]Found, error) {
 	return out, nil
 }
 
-// inMemory returns a batch's records, if those are wanted and at hand.
+// inMemory returns a batch's cached records, if the caller needs only records.
 func (l *loader) inMemory(p *place) *decodedBatch {
 	if !l.records || p.Count == 1 && p.Size <= inPlaceBytes {
 		return nil
 	}
-	kept, _ := l.store.decoded.get(message.NewPosition(p.Index, p.Ordinal)) // why it can't be decoded is said when it is to be
+	kept, _ := l.store.decoded.get(message.NewPosition(p.Index, p.Ordinal)) // a decode error is reported when the batch is decoded
 	if kept == nil || len(kept.records) != p.Count {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (s *Store) load(v *view, p place) (Found, error) {
 	return found[0], nil
 }
 
-// together says how many of the first places to fetch with one read.
+// together returns how many of the leading locations to fetch with one read.
 func (s *Store) together(places []place) int {
 	first := &places[0]
 	begin, end := int(first.Offset), int(first.Offset)+first.Size
@@ -158,7 +158,7 @@ func (l *loader) buffer(n int) []byte {
 	return m.buffers[len(m.buffers)-1].Allocate(n)
 }
 
-// loadTogether reads places that lie side by side, and adds what stands there to out.
+// loadTogether reads adjacent locations and appends their batches to out.
 func (l *loader) loadTogether(places []place, out []Found) ([]Found, error) {
 	s := l.store
 	first, last := &places[0], &places[len(places)-1]
@@ -184,7 +184,7 @@ func (l *loader) loadTogether(places []place, out []Found) ([]Found, error) {
 	return out, nil
 }
 
-// verify checks that the bytes are the batch that the index describes, whole and unchanged, and adds it to out.
+// verify checks that b is the intact batch that the index describes, and appends it to out.
 func (l *loader) verify(p *place, b []byte, out []Found) ([]Found, error) {
 	s, v := l.store, l.view
 	cmd, err := state.ReadAppend(b)
@@ -215,7 +215,8 @@ func (l *loader) verify(p *place, b []byte, out []Found) ([]Found, error) {
 	return out, nil
 }
 
-// found adds to out what the index and the view know of a batch that was stored for the queue home. A Found is large, so it is filled where it stays.
+// found appends a batch's metadata from the index and the view to out. original is the queue for which the batch was
+// stored. A Found is large, so it is filled in place.
 func (l *loader) found(p *place, home message.Queue, out []Found) ([]Found, error) {
 	time, err := l.timeOf(p)
 	if err != nil {

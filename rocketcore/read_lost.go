@@ -18,10 +18,10 @@ func (f *Found) setLost() {
 	f.lost, f.Batch, f.Attributes = true, message.Blank(message.BatchHeaderBytes, 0, f.Time), nil
 }
 
-// skipLost removes placeholders from a result, and reports whether the read has to go on because nothing is left.
+// skipLost removes placeholders from a result, and reports whether the read must continue because the result is empty.
 //
-// Kafka's consumers advance only by the batches that they receive. If the queue ends with a gap, they get an empty
-// batch at its last offset, so that they reach the end.
+// Kafka consumers advance only by the batches that they receive. If the queue ends with a gap, they get an empty batch
+// at its last offset, so that they reach the end.
 func (r *ReadResult) skipLost(end message.Offset, o *ReadOptions) (goOn bool) {
 	lost := func(f Found) bool { return f.lost }
 	found := false

@@ -89,11 +89,11 @@ func TestReadBounds(t *testing.T) {
 	}
 }
 
-// TestReadsAreGathered wants small neighbouring batches to come with few reads of the disk.
+// TestReadsAreCoalesced checks that small adjacent batches are fetched with few disk reads.
 func TestReadsAreGathered(t *testing.T) {
 	fs := vfs.NewFault(1)
 	s, q := filled(t, fs)
-	s.settleKeys(t) // who gathers them reads too
+	s.settleKeys(t) // key indexing also reads the disk
 	var reads atomic.Int32
 	fs.BeforeOp(func(op vfs.Op) {
 		if op.Kind == vfs.OpRead {
@@ -112,8 +112,8 @@ func TestReadsAreGathered(t *testing.T) {
 	}
 }
 
-// TestCorruptionIsNamed flips bits all over a segment: reads return what was stored, or an error that names file and position,
-// and never anything else.
+// TestCorruptionErrorHasLocation flips bits throughout a segment. Every read must return either the stored data or an
+// error with the file and position.
 func TestCorruptionIsNamed(t *testing.T) {
 	fs := vfs.NewFault(1)
 	s, q := filled(t, fs)
@@ -204,15 +204,15 @@ func TestOffsetAtTerm(t *testing.T) {
 	}
 	mustAppend(t, s, Append{Queue: q, Batch: batchOf(1, "new")})
 	for _, c := range []struct {
-		ask, want raftlog.Term
-		offset    message.Offset
-		ok        bool
+		term, want raftlog.Term
+		offset     message.Offset
+		ok         bool
 	}{
 		{first - 1, 0, 0, false}, {first, first, 20, true}, {second, second, 21, true}, {second + 9, second, 21, true},
 	} {
-		term, offset, ok, err := s.OffsetAtTerm(q, c.ask)
+		term, offset, ok, err := s.OffsetAtTerm(q, c.term)
 		if err != nil || term != c.want || offset != c.offset || ok != c.ok {
-			t.Errorf("term %d: %d %d %t %v, want %d %d", c.ask, term, offset, ok, err, c.want, c.offset)
+			t.Errorf("term %d: %d %d %t %v, want %d %d", c.term, term, offset, ok, err, c.want, c.offset)
 		}
 	}
 	r, err := s.Read(q, 19, ReadOptions{MaxBytes: 1 << 20})

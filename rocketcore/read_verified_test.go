@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/internal/bubble"
 )
 
-// TestReadVerified: a replica that is cut off does not say that an offset doesn't exist which the others have, whether it leads at that
-// moment or follows. With them, it says so of an offset that nobody has.
+// TestReadVerified checks that a partitioned replica, leader or follower, does not report an offset as out of range if
+// the others have it. When connected, it does so for an offset that no replica has.
 func TestReadVerified(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		t.Run(fmt.Sprintf("leads=%v", leads), func(t *testing.T) {
@@ -57,7 +57,7 @@ func TestReadVerified(t *testing.T) {
 	}
 }
 
-// cut loses what is sent to a store; its answers to others are then lost for want of questions.
+// cut drops all messages sent to a store, which therefore sends no responses either.
 func (n *network) cut(s *Store) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// logReader is what the engine reads from its log.
+// logReader is the engine's read interface to its log.
 type logReader interface {
 	ReadAt(p raftlog.Place, off int, buf []byte) error
 	ReadEntry(i raftlog.Index) (raftlog.Entry, error)
@@ -21,9 +21,9 @@ type logReader interface {
 	Files() *sealed.Dir
 }
 
-// rebuilder makes the index of a segment from the log. The log does not say at which offset a batch was stored, nor
-// whether it was: a queue's offsets in the segment end where they begin in the next segment that has any, or at the queue's end;
-// what was refused is in the state's list; batches of queues that are gone are left out.
+// rebuilder rebuilds the index of a segment from the log. The log records neither a batch's offset nor whether it was
+// accepted, so both are derived. A queue's offsets in the segment end where they begin in the next segment that has
+// any, or at the queue's end. The state lists the rejected batches. Batches of deleted queues are omitted.
 type rebuilder struct {
 	m           *machine
 	segment     index.Segment
@@ -34,14 +34,14 @@ type rebuilder struct {
 	found       []rebuiltEntry
 	times       []index.Moment
 	hidden      []index.Hidden
-	packed      bool // the segment went, and of some commands only a part is still needed
+	packed      bool // the segment was packed, and some commands are only partly retained
 }
 
 type rebuilt struct {
 	gone        bool
 	id, opened  uint64
 	start       int64
-	end, total  int64 // of the queue, before the index of later segments was looked at
+	end, total  int64 // of the queue, before later segments are subtracted
 	count, size int64 // of the segment's batches
 	hint        uint32
 }
@@ -49,11 +49,11 @@ type rebuilt struct {
 type rebuiltEntry struct {
 	queue *rebuilt
 	index.Entry
-	ref  index.Ref     // if the entry refers, without the base
-	ends *index.Ending // if it ends a transaction, without the offset
+	ref  index.Ref     // set if the entry is a reference; Base is unset
+	ends *index.Ending // set if the entry ends a transaction; Last is unset
 }
 
-// rebuild is the index's Rebuild.
+// rebuild implements index.Config.Rebuild.
 func (m *machine) rebuild(log logReader, s index.Segment, until uint64) (*index.Memory, error) {
 	r := rebuilder{m: m, segment: s, until: until, queues: map[message.Queue]*rebuilt{}}
 	last := s.Last
@@ -73,7 +73,7 @@ func (m *machine) rebuild(log logReader, s index.Segment, until uint64) (*index.
 	return memory, r.fill(memory)
 }
 
-// entry collects the batches of an entry that were stored.
+// entry collects the accepted batches of a log entry.
 func (r *rebuilder) entry(e *raftlog.Entry) error {
 	r.leaderships.Correct(e)
 	r.times = append(r.times, index.Moment{Index: uint64(e.Index), Time: e.Time})
@@ -89,7 +89,7 @@ func (r *rebuilder) entry(e *raftlog.Entry) error {
 		switch {
 		case b.Waits && !missing:
 			r.hidden = append(r.hidden, b.Hidden(q.id))
-		case b.Waits && b.Due == state.PreparedDue: // its queue is gone, but it may have been delivered to another
+		case b.Waits && b.Due == state.PreparedDue: // its queue was deleted, but it may have been delivered to another
 			r.hidden = append(r.hidden, b.Hidden(0))
 		case !missing:
 			r.add(q, b, e.Time)
@@ -126,7 +126,7 @@ func (r *rebuilder) queue(k message.Queue) *rebuilt {
 	return q
 }
 
-// fill works out the offsets and adds what was found to the Memory.
+// fill computes the offsets and adds the collected entries to m.
 func (r *rebuilder) fill(m *index.Memory) error {
 	for k, q := range r.queues {
 		if q.gone || q.count == 0 {
@@ -167,13 +167,13 @@ func (r *rebuilder) fill(m *index.Memory) error {
 	return nil
 }
 
-// follows finds the offset, and the bytes before it, at which a queue goes on behind what is rebuilt.
+// follows returns the offset at which a queue continues after the rebuilt range, and the bytes before that offset.
 func (r *rebuilder) follows(q *rebuilt) (offset, before int64, err error) {
 	offset, before = q.end, q.total
 	if r.until > 0 { // the rest of the segment is in memory
 		leaves, err := r.m.index.Leaf(r.segment.Sequence)
 		if err != nil {
-			leaves = nil // none of it
+			leaves = nil // the segment has no index
 		}
 		for _, l := range leaves {
 			run, ok, err := l.Find(q.id, math.MinInt64)

@@ -12,26 +12,26 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Decoding costs memory that no length in a request bounds: a batch of a few KiB may hold 64 MiB. Batches up to a quarter of
-// the cache are decoded within a budget that all callers share (Options.DecodeBytes) and kept; larger ones are expanded one
-// at a time, whoever asks, and not kept.
+// Request size limits do not bound the memory of decoding: a batch of a few KiB may decompress to 64 MiB. Batches up to
+// a quarter of the cache are decoded within a shared budget (Options.DecodeBytes) and cached. Larger ones are decoded
+// one at a time, across all callers, and not cached.
 
 const (
-	// lastingBytes is how large a decoded batch may be whose memory callers may keep: a reader that keeps one message of each
-	// of thirty-two batches must not keep a hundred MiB with them.
+	// lastingBytes is the maximum size of a decoded batch whose records callers may retain. A reader that retains one
+	// message from each of thirty-two batches must not pin a hundred MiB.
 	lastingBytes = 256 << 10
-	// What records, headers and attributes take beside their bytes.
+	// Struct sizes of records, headers and attributes, excluding their data.
 	recordStructBytes, headerStructBytes, attributesStructBytes = 88, 56, 96
-	// maxKeptRecords and maxKeptHeaders bound the structs of a batch that is kept.
+	// maxKeptRecords and maxKeptHeaders limit the records and headers of a cached batch.
 	maxKeptRecords, maxKeptHeaders = 16 << 10, 16 << 10
 )
 
-// EachRecord shows a batch's records from offset from on, in order, until do returns false. Offsets are f.BaseOffset +
-// OffsetDelta. A lasting record may be kept after do has returned, and is shared: it must not be changed. Any other is valid
-// within do alone, which must not wait. It waits for memory until ctx ends.
+// EachRecord calls do for a batch's records from offset from on, in order, until do returns false. A record's offset is
+// f.BaseOffset + OffsetDelta. If lasting is true, the record is shared and read-only, and may be retained after do
+// returns. Otherwise it is valid only during do, which must not block. EachRecord waits for memory until ctx is done.
 //
-// ErrUndecodableBatch says that nobody will ever decode the batch (message.ErrExpansion or message.ErrInvalidRecord, which
-// it wraps, say why); it is remembered, so asking again costs nothing.
+// ErrUndecodableBatch means that the batch can never be decoded; it wraps the cause, message.ErrExpansion or
+// message.ErrInvalidRecord. The error is cached, so repeated calls are cheap.
 func (s *Store) EachRecord(ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, lasting bool) bool) error {
 	kept, err := s.decode(ctx, f)
 	if errors.Is(err, message.ErrExpansion) && !errors.Is(err, ErrUndecodableBatch) {
@@ -49,12 +49,12 @@ func (s *Store) EachRecord(ctx context.Context, f *Found, from message.Offset, d
 	return nil
 }
 
-// inPlaceBytes is how large a batch may be, uncompressed, to be looked through where it was read to, every time anew: up to here that
-// costs less than to keep it decoded.
+// inPlaceBytes is the maximum size of an uncompressed batch that is parsed in place on every read. Up to this size,
+// that is cheaper than caching the decoded records.
 const inPlaceBytes = 64 << 10
 
-// EachMessage is EachRecord for those who keep nothing: each record comes with its RocketMQ attributes, nil if a Kafka client wrote it,
-// and both are valid within do alone.
+// EachMessage is EachRecord for callers that retain nothing. It passes each record with its RocketMQ attributes, which
+// are nil for Kafka records. Both are valid only during do.
 func (s *Store) EachMessage(ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, encoded *message.Attributes) bool) error {
 	if f.kept == nil && len(f.Batch) <= inPlaceBytes && f.Batch.Codec() == message.CodecNone {
 		return s.eachInPlace(f, from, do)
@@ -66,15 +66,15 @@ func (s *Store) EachMessage(ctx context.Context, f *Found, from message.Offset, 
 	return s.EachRecord(ctx, f, from, func(r *message.Record, _ bool) bool { return do(r, r.Attributes(attributes)) })
 }
 
-// attributes are those of a batch's records. They are shared and must not be changed.
+// attributes returns the attributes of a batch's records. They are shared and read-only.
 func (s *Store) attributes(ctx context.Context, f *Found) ([]message.Attributes, error) {
 	if kept, err := s.decode(ctx, f); err == nil {
 		return kept.attributes, kept.noAttributes
 	}
-	return decodeAttributes(f.Attributes) // of a batch that is not kept, or can't be decoded, as EachRecord will say
+	return decodeAttributes(f.Attributes) // not cacheable, or undecodable, which EachRecord reports
 }
 
-// walker is what looking through a batch in place takes.
+// walker is the reusable state for parsing a batch in place.
 type walker struct {
 	records    message.Iterator
 	attributes []message.Attributes
@@ -119,14 +119,14 @@ func (f *Found) offset(r *message.Record) message.Offset {
 	return f.BaseOffset + message.Offset(r.OffsetDelta)
 }
 
-// decode returns a batch that may be kept, from the cache if it is there. ErrExpansion says that it is too large for that.
+// decode returns a decoded batch, from the cache if possible. ErrExpansion means that the batch is too large to cache.
 func (s *Store) decode(ctx context.Context, f *Found) (*decodedBatch, error) {
 	if f.kept != nil {
 		s.counters.decodeHits.Inc()
 		return f.kept, nil
 	}
 	kept, err := s.decoded.get(f.Position)
-	if kept != nil && (f.left == 0 || len(kept.records) == f.left) { // else the batch has lost some since
+	if kept != nil && (f.left == 0 || len(kept.records) == f.left) { // otherwise compaction has removed records since
 		s.counters.decodeHits.Inc()
 		return kept, nil
 	}
@@ -162,7 +162,7 @@ func (s *Store) decode(ctx context.Context, f *Found) (*decodedBatch, error) {
 	return kept, nil
 }
 
-// decodeCost bounds what decode allocates.
+// decodeCost returns an upper bound of the memory that decode allocates.
 func (s *Store) decodeCost(f *Found) int64 {
 	cost := int64(len(f.Batch)) + int64(f.Count)*(recordStructBytes+attributesStructBytes) + maxKeptHeaders*headerStructBytes
 	if f.Batch.Codec() != message.CodecNone {
@@ -171,7 +171,7 @@ func (s *Store) decodeCost(f *Found) int64 {
 	return min(cost, s.options.DecodeBytes)
 }
 
-// eachOfLarge walks a batch that is too large to be kept. One is walked at a time.
+// eachOfLarge iterates over a batch that is too large to cache. Only one such iteration runs at a time.
 func (s *Store) eachOfLarge(ctx context.Context, f *Found, from message.Offset, do func(*message.Record, bool) bool) error {
 	select {
 	case s.decodingLarge <- struct{}{}:
@@ -195,18 +195,18 @@ func (s *Store) eachOfLarge(ctx context.Context, f *Found, from message.Offset, 
 	return nil
 }
 
-// giveUp remembers that a batch can't be decoded.
+// markUndecodable records that a batch cannot be decoded.
 func (s *Store) giveUp(f *Found, cause error) error {
 	err := fmt.Errorf("%w: offsets %d to %d of queue %s: %w", ErrUndecodableBatch, f.BaseOffset, f.End()-1, f.Queue, cause)
 	s.counters.undecodable.Inc()
 	if s.decoded.giveUp(f.Position, err) {
-		s.logger.Warn("readers who need records step over a batch", "queue", f.Queue, "first", f.BaseOffset, "records", f.Count, "err", err)
+		s.logger.Warn("skipping undecodable batch", "queue", f.Queue, "first", f.BaseOffset, "records", f.Count, "err", err)
 	}
 	return err
 }
 
-// Records returns all records of a batch, like EachRecord; they are shared and must not be changed. The records of a batch
-// that is too large to be kept are copied, and belong to the caller alone.
+// Records returns all records of a batch, like EachRecord. They are shared and read-only, except that the records of a
+// batch too large to cache are copied for the caller.
 func (s *Store) Records(f *Found) ([]message.Record, error) {
 	kept, err := s.decode(context.Background(), f)
 	if err == nil {
@@ -223,31 +223,31 @@ func (s *Store) Records(f *Found) ([]message.Record, error) {
 	return records, err
 }
 
-// decodeCache keeps decoded batches by position, which names a batch for life. It is bounded in
-// bytes. It also remembers which batches can't be decoded, the latest maxUndecodable of them.
+// decodeCache is a size-limited cache of decoded batches by position, which identifies a batch permanently. It also
+// records the latest maxUndecodable undecodable batches.
 type decodeCache struct {
 	limit int64
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	batches *lru.Cache[message.Position, *decodedBatch]
 
 	undecodable map[message.Position]error
-	oldest      []message.Position // of undecodable, a ring once it is full
-	next        int                // in oldest: the one to be forgotten
+	oldest      []message.Position // keys of undecodable; a ring buffer once full
+	next        int                // index in oldest of the next key to evict
 }
 
-// maxUndecodable is how many broken batches are remembered; the next look at a forgotten one costs a decoding.
+// maxUndecodable is the number of undecodable batches that are cached. Reading an evicted one decodes it again.
 const maxUndecodable = 1024
 
 type decodedBatch struct {
 	position      message.Position
-	home          message.Queue // for which it was stored
+	home          message.Queue // queue for which the batch was stored
 	control       bool
-	producer      int64 // its id
+	producer      int64 // producer ID
 	transactional bool
 	records       []message.Record
 	attributes    []message.Attributes
-	noAttributes  error // why there are none
+	noAttributes  error // error from decoding the attributes
 	bytes         int64
 }
 
@@ -255,7 +255,7 @@ func newDecodeCache(limit int64) *decodeCache {
 	return &decodeCache{limit: limit, batches: lru.New[message.Position, *decodedBatch](limit), undecodable: map[message.Position]error{}}
 }
 
-// get returns a batch, or why there will be none; neither if it has to be decoded.
+// get returns a cached batch or its cached decode error. Both are nil on a miss.
 func (c *decodeCache) get(p message.Position) (*decodedBatch, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -266,7 +266,7 @@ func (c *decodeCache) get(p message.Position) (*decodedBatch, error) {
 	return batch, nil
 }
 
-// put keeps a batch unless it would take half of the cache.
+// put caches a batch unless it exceeds half of the cache.
 func (c *decodeCache) put(b *decodedBatch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -275,7 +275,7 @@ func (c *decodeCache) put(b *decodedBatch) {
 	}
 }
 
-// giveUp remembers a batch as one that can't be decoded; false if it was known.
+// markUndecodable records a batch as undecodable. It returns false if the batch was already recorded.
 func (c *decodeCache) giveUp(p message.Position, err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -293,7 +293,7 @@ func (c *decodeCache) giveUp(p message.Position, err error) bool {
 	return true
 }
 
-// decodedBytes is about what decoded records keep in memory: the structs, the buffer with keys and values, header names.
+// decodedBytes estimates the memory of decoded records: the structs, the buffer of keys and values, and header names.
 func decodedBytes(records []message.Record, stored int) int64 {
 	const perBatch = 200
 	n := int64(perBatch)

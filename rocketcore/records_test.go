@@ -52,8 +52,8 @@ func TestRecordsAreCached(t *testing.T) {
 	}
 }
 
-// A reader of records that goes on within a batch whose records are in memory gets it without its bytes, and sees in it what others
-// see.
+// A read with Records that resumes inside a cached batch gets the batch without its bytes, and sees the same records as
+// other readers.
 func TestReadOfRecordsInMemory(t *testing.T) {
 	s, q := filled(t, vfs.NewMemory())
 	read := func(records bool) []Found {
@@ -87,12 +87,12 @@ func TestReadOfRecordsInMemory(t *testing.T) {
 	}
 }
 
-// found is a batch as a read finds it, at a position of its own.
+// found returns a batch as a read would, at the given position.
 func found(p message.Position, b message.Batch) *Found {
 	return &Found{Queue: testQueue(1, 0), BaseOffset: 100, Count: b.Count(), Batch: b, Position: p}
 }
 
-// eachValue gathers what EachRecord shows, "value" for a lasting record and "value*" for another.
+// eachValue collects the records of EachRecord: "value" for a lasting record and "value*" otherwise.
 func eachValue(t *testing.T, s *Store, f *Found, from message.Offset, limit int) ([]string, error) {
 	t.Helper()
 	var got []string
@@ -146,7 +146,8 @@ func TestEachRecord(t *testing.T) {
 	}
 }
 
-// EachMessage shows the same as EachRecord, and RocketMQ's attributes, wherever the batch lies.
+// EachMessage yields the same records as EachRecord, with their RocketMQ attributes, whether or not the batch is
+// cached.
 func TestEachMessage(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	next := message.Position(0)
@@ -186,13 +187,13 @@ func TestEachMessage(t *testing.T) {
 	}
 }
 
-// seal gives a batch that was edited a CRC that fits.
+// seal recomputes the CRC of an edited batch.
 func seal(b message.Batch) message.Batch {
 	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return b
 }
 
-// A batch that can't be decoded is expanded once, and known from then on.
+// An undecodable batch is decompressed once, and the error is cached.
 func TestUndecodableBatches(t *testing.T) {
 	registry := metrics.New()
 	cfg := testConfig(vfs.NewMemory())
@@ -211,7 +212,7 @@ func TestUndecodableBatches(t *testing.T) {
 			if !errors.Is(err, ErrUndecodableBatch) || !errors.Is(err, tc.cause) || !strings.Contains(err.Error(), "offsets 100 to ") {
 				t.Errorf("%v", err)
 			}
-			f.Batch = nil // it must not be looked at again
+			f.Batch = nil // the batch must not be read again
 		}
 		if _, err := s.Records(f); !errors.Is(err, ErrUndecodableBatch) {
 			t.Errorf("Records: %v", err)
@@ -226,7 +227,7 @@ func TestUndecodableBatches(t *testing.T) {
 	}
 }
 
-// Many readers of a batch that expands to much hold it once at a time.
+// Concurrent readers of a highly compressed batch decompress it one at a time.
 func TestDecodingIsBounded(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	const size = 32 << 20
@@ -239,7 +240,7 @@ func TestDecodingIsBounded(t *testing.T) {
 	for range 8 {
 		readers.Go(func() {
 			err := s.EachRecord(context.Background(), f, 0, func(*message.Record, bool) bool {
-				runtime.GC() // what is reachable now is what readers hold; one is here at a time
+				runtime.GC() // leaves only the memory that readers hold; one reader runs at a time
 				runtime.ReadMemStats(&during)
 				most = max(most, during.HeapAlloc-min(during.HeapAlloc, before.HeapAlloc))
 				return true

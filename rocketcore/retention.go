@@ -12,50 +12,53 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// RetentionPolicy says for how long a queue keeps its records. The zero value keeps everything.
+// RetentionPolicy determines how long a queue retains its records. The zero value retains everything.
 type RetentionPolicy struct {
-	// MaxAge drops leading records that are older; 0 or less: no bound (retention.ms). A record counts from its append, by the log's
-	// time: what clients say of its time may be anything. Only Kafka's producers can make records older than that, and then those
-	// of one segment go together, by the greatest time among them, as in Kafka.
+	// MaxAge deletes leading records that are older (retention.ms); 0 or less means unlimited. Age is measured from the
+	// append, in log time, because client timestamps are arbitrary. Only Kafka producers can backdate records. As in
+	// Kafka, backdated records expire a segment at a time, by the segment's highest timestamp.
 	MaxAge time.Duration
-	// SegmentBytes and SegmentAge say how much of a queue, and how much time between its records, is one segment then (segment.bytes,
-	// segment.ms). Without them each batch is.
+	// SegmentBytes and SegmentAge are the maximum size and time span of such a segment (segment.bytes, segment.ms). If
+	// they are unset, each batch is a segment.
 	SegmentBytes int64
 	SegmentAge   time.Duration
-	// MaxBytes drops leading batches while the rest is at least so large; 0 or less: no bound (retention.bytes).
+	// MaxBytes deletes leading batches as long as the remainder is at least this large (retention.bytes); 0 or less
+	// means unlimited.
 	MaxBytes int64
-	// KeepNothing drops all records: a bound of no bytes (retention.bytes=0).
+	// KeepNothing deletes all records (retention.bytes=0).
 	KeepNothing bool
-	// Compact keeps the newest record of each key (cleanup.policy=compact). Nil: the queue is not compacted. The bounds above are set
-	// beside it only if old records are to go as well (compact,delete).
+	// Compact retains the newest record of each key (cleanup.policy=compact). If nil, the queue is not compacted. The
+	// limits above are set together with it only for the policy "compact,delete".
 	Compact *CompactionPolicy
 }
 
-// CompactionPolicy says when a queue is compacted, and how long its tombstones stay. All times are the log's.
+// CompactionPolicy determines when a queue is compacted and how long its tombstones are retained. All times are log
+// time.
 type CompactionPolicy struct {
-	// MinLag keeps what is younger as it was written; 0: no bound (min.compaction.lag.ms).
+	// MinLag is the minimum age at which a record is compacted (min.compaction.lag.ms).
 	MinLag time.Duration
-	// MaxLag has a queue compacted when a record that never was is older, however little there is to gain; 0 or less: no bound
-	// (max.compaction.lag.ms).
+	// MaxLag forces compaction, regardless of the dirty ratio, when an uncompacted record exceeds this age
+	// (max.compaction.lag.ms); 0 or less means unlimited.
 	MaxLag time.Duration
-	// DeleteRetention is how long a tombstone stays after it was compacted first, so that whoever reads the queue from its start
-	// hears of the deletion (delete.retention.ms).
+	// DeleteRetention is how long a tombstone is retained after its first compaction, so that a consumer reading from
+	// the start sees the deletion (delete.retention.ms).
 	DeleteRetention time.Duration
-	// MinDirtyRatio is the part of a queue's bytes, from 0 to 1, that must never have been compacted for a round to be worth it
+	// MinDirtyRatio is the fraction of uncompacted bytes, from 0 to 1, above which a queue is compacted
 	// (min.cleanable.dirty.ratio).
 	MinDirtyRatio float64
 }
 
-// trimsPerCommand keeps a round of retention over many queues from being one large command.
+// trimsPerCommand limits the number of queues in one trim command.
 const trimsPerCommand = 1024
 
-// Retain runs one round of retention now: a leader moves the starts of queues as their policies ask, and every replica gives
-// back segments in which nothing, or hardly anything, is kept. It runs by itself every Options.RetentionInterval.
+// Retain runs one round of retention immediately. The leader advances the start offsets of queues according to their
+// policies, and every replica frees segments with little or no retained data. Rounds also run automatically every
+// Options.RetentionInterval.
 func (s *Store) Retain(ctx context.Context) error {
 	return errors.Join(s.trimExpired(ctx), s.reclaimer.Free(), s.reclaimer.Pack(ctx))
 }
 
-// trimExpired has a leader move the starts of queues.
+// trimExpired, on the leader, advances the start offsets of queues.
 func (s *Store) trimExpired(ctx context.Context) error {
 	s.retaining.Lock()
 	defer s.retaining.Unlock()
@@ -65,7 +68,7 @@ func (s *Store) trimExpired(ctx context.Context) error {
 	return s.retainQueues(ctx)
 }
 
-// keeps says how long a queue keeps its records, and how many bytes; 0: there is no bound.
+// keeps returns a queue's retention time and size. 0 means unlimited.
 func (s *Store) keeps(q message.Queue) (age time.Duration, bytes int64) {
 	if s.cfg.Retention == nil {
 		return 0, 0
@@ -74,11 +77,11 @@ func (s *Store) keeps(q message.Queue) (age time.Duration, bytes int64) {
 	return p.MaxAge, p.MaxBytes
 }
 
-// round is one look at all queues.
+// round is one retention pass over all queues.
 type round struct {
 	store *Store
-	now   int64              // by the log's time, as that of appends: a leader's own clock may be wrong
-	since map[int64]logPlace // what the log got from a time on
+	now   int64              // log time, as for appends: the leader's own clock may be wrong
+	since map[int64]logPlace // cache of storedSince, by time
 }
 
 // retainQueues proposes the trims that are due.
@@ -116,7 +119,7 @@ func (s *Store) proposeTrims(ctx context.Context, trims []state.NewStart) error 
 	return nil
 }
 
-// due works out where a queue has to begin. Most queues cost two comparisons.
+// due computes a queue's new start offset. For most queues, it costs two comparisons.
 func (r *round) due(k message.Queue) (t state.NewStart, ok bool, err error) {
 	policy := r.store.cfg.Retention(k)
 	if policy.MaxAge <= 0 && policy.MaxBytes <= 0 && !policy.KeepNothing {
@@ -159,7 +162,7 @@ func (r *round) dueBy(v *view, policy RetentionPolicy) (state.NewStart, bool, er
 	return state.NewStart{Queue: v.key, Start: to, Bytes: before}, err == nil, err
 }
 
-// keptByAge is the offset of the first record that is to be kept.
+// keptByAge returns the first offset that time-based retention keeps.
 func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, error) {
 	cutoff := r.now - policy.MaxAge.Milliseconds()
 	if v.expiry >= cutoff {
@@ -167,7 +170,7 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 	}
 	if b, ok, err := r.store.storedInFiles(v, cutoff); err != nil {
 		return v.start, err
-	} else if ok { // what was compacted goes by its append alone
+	} else if ok { // compacted batches expire only by append time
 		if message.Offset(b.Base) <= v.start {
 			r.store.machine.hint(v, b.Time)
 		}
@@ -192,7 +195,7 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 	g := datedSegment{
 		maxBytes: policy.SegmentBytes, maxSpan: policy.SegmentAge.Milliseconds(), cutoff: cutoff, appended: appended, begin: from,
 	}
-	if from == v.start { // else the trim makes the hint void
+	if from == v.start { // otherwise the trim invalidates the hint
 		g.looks = hintLooks
 	}
 	_, _, err = r.store.firstEntry(v, from, nil, func(e *index.Entry) bool { return !g.take(e) })
@@ -203,26 +206,28 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 	return g.begin, nil
 }
 
-// hintLooks is how many more batches are looked at when it is clear that a segment is kept, to know for how long.
+// hintLookahead is the number of further batches scanned once a segment is known to be retained, to find out for how
+// long.
 const hintLooks = 1024
 
-// datedSegment is what of a queue goes at once when its records' own times are old, as far as it was looked at.
+// datedSegment is the scanned part of a virtual segment: a range of a queue that expires together by its record
+// timestamps.
 type datedSegment struct {
 	maxBytes, maxSpan int64
 	cutoff            int64
-	appended          int64 // when the first batch that is looked at was stored; the others were not before
+	appended          int64 // append time of the first scanned batch; no other is earlier
 	begin             message.Offset
 	first             int64 // time of the first batch
 	bytes             int64
-	time              int64 // from which all of it counts: the greatest of its batches'
+	time              int64 // highest timestamp of its batches
 	looks             int
 }
 
-// gone says that nothing of the segment is kept.
+// gone reports whether the whole segment has expired.
 func (g *datedSegment) gone() bool { return g.time < g.cutoff }
 
-// take adds the next batch, which may begin a new segment if the one before is gone. It returns false when there is no need to
-// look on.
+// take adds the next batch, which may begin a new segment if the previous one has expired. It returns false when the
+// scan can stop.
 func (g *datedSegment) take(e *index.Entry) bool {
 	time := g.appended
 	if e.Dated {
@@ -243,10 +248,11 @@ func (g *datedSegment) take(e *index.Entry) bool {
 	if !g.gone() {
 		g.looks--
 	}
-	return g.time < g.appended && g.looks >= 0 // what has reached appended is kept until its first record goes by its append
+	return g.time < g.appended && g.looks >= 0 // a segment that reaches appended expires by append time
 }
 
-// sinceTime is what the log got from a time on. Many queues ask for the same.
+// sinceTime finds the first log entry stored at or after a time. It caches the result, because many queues share a
+// cutoff.
 func (r *round) sinceTime(ms int64) (logPlace, error) {
 	if at, known := r.since[ms]; known {
 		return at, nil
@@ -258,7 +264,8 @@ func (r *round) sinceTime(ms int64) (logPlace, error) {
 	return at, err
 }
 
-// hint notes that nothing of a queue goes by its age until the cutoff has passed this time, so that the next rounds need not look.
+// hint records that no record of a queue expires until the cutoff passes this time, so that later rounds can skip the
+// queue.
 func (m *machine) hint(v *view, time int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -267,13 +274,14 @@ func (m *machine) hint(v *view, time int64) {
 	}
 }
 
-// keptBySize is the first offset of what is kept when leading batches go as long as the rest is at least so large. What was compacted goes file
-// by file, as segments do in Kafka: of the batches in one that are kept, nobody knows the size.
+// keptBySize returns the first offset that size-based retention keeps: leading batches are deleted as long as the
+// remainder is at least limit bytes. Compacted data is deleted a file at a time, like Kafka's segments, because the
+// retained size of a partial file is unknown.
 func (s *Store) keptBySize(v *view, most int64) (message.Offset, error) {
 	to, err := v.start, error(nil)
 	if v.logged > v.start {
 		if v.compacted.Before == 0 {
-			return to, nil // it is not known yet
+			return to, nil // the size is not known yet
 		}
 		rest := v.total - v.compacted.Before
 		parts := v.files.Parts(v.id)
@@ -287,7 +295,7 @@ func (s *Store) keptBySize(v *view, most int64) (message.Offset, error) {
 			to = min(message.Offset(p.To), v.logged)
 		}
 	}
-	excess := v.total - most // of all bytes that the queue ever had
+	excess := v.total - most // counted over all bytes ever appended
 	err = s.machine.index.Visit(v.id, int64(v.logged), func(r index.Run) bool { return r.Before+r.Bytes > excess },
 		func(l index.Leaf, r index.Run) (bool, error) {
 			sum := r.Before
@@ -301,8 +309,8 @@ func (s *Store) keptBySize(v *view, most int64) (message.Offset, error) {
 	return min(to, v.end), err
 }
 
-// Dropped is about how many bytes the log's closed files hold that retention, or a deletion, has given up. They lie beside records that
-// are kept, and go with those.
+// Dropped estimates the bytes of deleted records in the log's closed files. They share files with retained records and
+// are freed together with them.
 func (s *Store) Dropped() int64 {
 	var closed int64
 	for _, g := range s.reader.Segments() {

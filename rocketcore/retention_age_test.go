@@ -10,16 +10,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// week is how long the tests of retention by age keep records.
+// week is the retention time in the tests of retention by age.
 const week = 7 * 24 * time.Hour
 
-// sent is a batch of one record of some client, whose clock says a time so long after the log's.
+// sent describes a one-record batch from a client whose clock is ahead of the log time by clock.
 type sent struct {
 	clock  time.Duration
 	noTime bool
 	rocket bool          // by a RocketMQ client
 	stamp  bool          // to a topic with LogAppendTime
-	due    time.Duration // delayed by so much
+	due    time.Duration // delay
 }
 
 func (w sent) append(now int64, q message.Queue) Append {
@@ -37,8 +37,8 @@ func (w sent) append(now int64, q message.Queue) Append {
 	return a
 }
 
-// TestRetentionByAge has clients of all kinds send at once, with right and wrong clocks, and wants to see where their queues begin
-// then and some days later.
+// TestRetentionByAge sends from all kinds of clients, with correct and wrong clocks, and checks the start offsets of
+// their queues immediately and some days later.
 func TestRetentionByAge(t *testing.T) {
 	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
 	since1970 := -100 * year
@@ -46,7 +46,7 @@ func TestRetentionByAge(t *testing.T) {
 	cases := []struct {
 		name  string
 		sent  []sent
-		wants [3]message.Offset // at once, after five days, after eight days
+		wants [3]message.Offset // immediately, after five days, after eight days
 	}{
 		{"a right clock", []sent{good, rocket}, [3]message.Offset{0, 0, 2}},
 		{"no time", []sent{{noTime: true}}, [3]message.Offset{0, 0, 1}},
@@ -89,7 +89,7 @@ func TestRetentionByAge(t *testing.T) {
 			if stage > 0 {
 				clock.skipTo(begin+days*day.Milliseconds(), time.Sleep)
 			}
-			for range 2 { // the second goes by the hints of the first
+			for range 2 { // the second round uses the hints of the first
 				if err := s.Retain(t.Context()); err != nil {
 					t.Fatal(err)
 				}
@@ -115,14 +115,14 @@ func TestRetentionByAge(t *testing.T) {
 	})
 }
 
-// TestOldRecordsGoBySegment stores batches of a Kafka producer, whose times are some days old, and wants them to go as they do in
-// Kafka with these segments.
+// TestBackdatedRecordsExpireBySegment stores Kafka batches with timestamps some days old, and expects them to expire as
+// they would in Kafka with the same segments.
 func TestOldRecordsGoBySegment(t *testing.T) {
 	const large = 1 << 30
 	for _, c := range []struct {
 		name    string
 		ages    []int // days
-		batches int64 // in a segment, if they are equal
+		batches int64 // per segment, if they have equal size
 		span    int   // days
 		want    message.Offset
 	}{
@@ -162,7 +162,7 @@ func TestOldRecordsGoBySegment(t *testing.T) {
 	}
 }
 
-// TestRetentionIgnoresALeadersWrongClock sets the leader's clock a year ahead of the others'.
+// TestRetentionIgnoresWrongLeaderClock sets the leader's clock a year ahead of the others.
 func TestRetentionIgnoresALeadersWrongClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		clocks := map[raftlog.ReplicaID]*skipClock{1: {}, 2: {}, 3: {}}
@@ -185,7 +185,7 @@ func TestRetentionIgnoresALeadersWrongClock(t *testing.T) {
 	})
 }
 
-// TestRetentionBySize wants a bound to be kept to, also one of no bytes.
+// TestRetentionBySize checks size limits, including a limit of zero bytes.
 func TestRetentionBySize(t *testing.T) {
 	one := int64(0)
 	for _, c := range []struct {

@@ -11,7 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestSegmentsAreReclaimed fills many segments from two queues and wants them back when nothing in them is kept.
+// TestSegmentsAreReclaimed fills many segments from two queues and expects them to be freed once none of their records
+// is retained.
 func TestSegmentsAreReclaimed(t *testing.T) {
 	fs := vfs.NewMemory()
 	cfg := testConfig(fs)
@@ -42,7 +43,7 @@ func TestSegmentsAreReclaimed(t *testing.T) {
 		if err := s.machine.index.Settle(ctx); err != nil {
 			t.Fatal(err)
 		}
-		// A round of retention would go on with a pack for the one batch.
+		// A full retention round would also pack the one remaining batch.
 		if err := errors.Join(s.retainQueues(ctx), s.reclaimer.Free(), s.machine.index.Settle(ctx)); err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +63,7 @@ func TestSegmentsAreReclaimed(t *testing.T) {
 	if err := s.DeleteQueues(ctx, []message.Queue{b}); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the log keeps what its older checkpoint needs
+	for range 2 { // the log retains the entries after its older checkpoint
 		fill(100)
 		if err := s.Log().Checkpoint(); err != nil {
 			t.Fatal(err)
@@ -104,8 +105,8 @@ func TestDiskFull(t *testing.T) {
 	mustAppend(t, s, Append{Queue: q, Batch: batchOf(1, "x")})
 }
 
-// retainAmong writes several segments of another queue's records, and runs retention until the log has dropped what it can: that is what lies
-// below the older of two checkpoints.
+// retainAmong writes several segments of another queue's records, and runs retention until the log has dropped
+// everything below the older of two checkpoints.
 func retainAmong(t *testing.T, s *Store, noise message.Queue) {
 	t.Helper()
 	for range 3 {

@@ -23,19 +23,19 @@ type Loss struct {
 	// From and To are the offsets, To exclusive. Both are -1 for a delayed or transactional message that had none yet.
 	From, To message.Offset
 	Records  int64
-	// Compacted says that the range lies in a compacted part, where some of its offsets may have been gone before.
+	// Compacted indicates that the range is in a compacted part, so some of its offsets may already have been removed.
 	Compacted bool
-	// Truncated says that the queue ends at From. It may have had more records than could be counted.
+	// Truncated indicates that the queue ends at From. It may have had more records than could be counted.
 	Truncated bool
 }
 
-// SalvageReport is what Salvage has staged.
+// SalvageReport describes the repair that Salvage has staged.
 type SalvageReport struct {
 	Lost  []Loss // by queue and offset
 	Notes []string
 }
 
-// Salvage stages the offline repair of a shard; see raftlog.Salvage. Damaged batches become placeholders, and damaged
+// Salvage stages the offline repair of a shard; see raftlog.Salvage. Corrupt batches become placeholders, and corrupt
 // index files are removed, to be rebuilt at the next start.
 func Salvage(fs *vfs.Staged, dir string, o raftlog.SalvageOptions) (SalvageReport, error) {
 	id, err := raftlog.Identify(fs, dir)
@@ -62,26 +62,26 @@ type salvager struct {
 	dir string
 	id  raftlog.Identity
 
-	state   *state.State // of the checkpoint; Entry brings it to the end of the log
+	state   *state.State // from the checkpoint; Entry advances it to the end of the log
 	covered uint64       // the checkpoint's entry
 	keys    map[uint64]message.Queue
 	refused map[message.Position]bool
 	pieces  map[uint64]*index.Memory // by segment
-	rows    *segmentRows             // that were loaded last
+	rows    *segmentRows             // of the last segment loaded
 
-	removed      map[message.Position]bool // batches that this repair replaces, by where they were stored
-	tallies      map[uint64]*tally         // by number of the queue
+	removed      map[message.Position]bool // batches that this repair replaces, by stored position
+	tallies      map[uint64]*tally         // by queue ID
 	hidden       map[message.Position]hiddenLoss
 	spans        []compacted.Span        // of all compacted files
-	firstRebuilt uint64                  // the first entry behind the checkpoint that is rebuilt; 0 if there is none
-	changed      bool                    // Entry has passed a replaced entry behind the checkpoint
-	truncated    uint64                  // the segment in which the log ends now; 0 if it is not truncated
-	dropped      map[message.Queue]int64 // records behind that
+	firstRebuilt uint64                  // first rebuilt entry after the checkpoint; 0 if there is none
+	changed      bool                    // Entry has passed a replaced entry after the checkpoint
+	truncated    uint64                  // the log's new last segment; 0 if it is not truncated
+	dropped      map[message.Queue]int64 // records after the truncation point
 	lost         []Loss                  // from compacted files
 }
 
-// tally counts the records that the log has of a queue. The log does not say at which offset a batch was stored; that
-// follows from the queue's end and the number of records behind the batch.
+// tally counts a queue's records in the log. The log does not store a batch's offset; it is derived from the queue's
+// end and the number of records after the batch.
 type tally struct {
 	records int64
 	packed  bool
@@ -164,10 +164,9 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 	return nil
 }
 
-// checkApplied makes sure that a replaced entry does not change what becomes of the batches behind it, whose offsets
-// would shift: a lost command may have opened their queue or begun their transaction, and a placeholder may have a
-// wrong sequence. Closed segments have a sidecar to compare with. In the last one, any rejection counts as such a
-// change.
+// checkApplied verifies that a replaced entry does not change the outcome of later batches, whose offsets would shift:
+// a lost command may have opened their queue or begun their transaction, and a placeholder may have a wrong sequence.
+// Closed segments are compared with their sidecar. In the last segment, any rejection counts as such a change.
 func (s *salvager) checkApplied(e *raftlog.Entry, answers []any) error {
 	s.changed = s.changed || s.firstRebuilt > 0 && uint64(e.Index) >= s.firstRebuilt
 	for b := range state.Batches(e) {
@@ -178,7 +177,7 @@ func (s *salvager) checkApplied(e *raftlog.Entry, answers []any) error {
 		if g := s.rowsOf(e.Commands[0].Place.Segment); g != nil && uint64(e.Index) <= g.last {
 			was := slices.ContainsFunc(g.entries[uint64(e.Index)], func(r row) bool { return r.At() == uint64(b.At) })
 			if is := s.state.Queues.Get(b.Queue) != nil && !s.refused[b.Group]; is != was {
-				return errors.Join(errors.New("a batch would not be stored as before"), err)
+				return errors.Join(errors.New("the repair would change whether a batch is stored"), err)
 			}
 		} else if rejected {
 			return fmt.Errorf("a batch would be rejected: %w", err)
@@ -187,10 +186,10 @@ func (s *salvager) checkApplied(e *raftlog.Entry, answers []any) error {
 	return nil
 }
 
-// Truncate notes where the log will end.
+// Truncate records the segment in which the log will end.
 func (s *salvager) Truncate(sequence uint64) { s.truncated = sequence }
 
-// Dropped counts the records of an entry behind the new end of the log.
+// Dropped counts the records of an entry after the new end of the log.
 func (s *salvager) Dropped(e *raftlog.Entry) {
 	for b := range state.Batches(e) {
 		if !b.Waits {
@@ -206,11 +205,11 @@ func (s *salvager) tallyOf(queue uint64) *tally {
 	return s.tallies[queue]
 }
 
-// Files rewrites the damaged files of compacted queues.
+// Files rewrites the corrupt files of compacted queues.
 func (s *salvager) Files(fs *vfs.Staged, names []string) error {
 	s.keys = s.state.Queues.ByID()
 	for _, name := range names {
-		spans, _ := compacted.Spans(fs, name, s.id.UID) // if its note is damaged, it is added below
+		spans, _ := compacted.Spans(fs, name, s.id.UID) // a file with a corrupt note is added below
 		s.spans = append(s.spans, spans...)
 	}
 	for _, name := range names {
@@ -233,13 +232,13 @@ func (s *salvager) Files(fs *vfs.Staged, names []string) error {
 	return nil
 }
 
-// guessSpan finds the range of a compacted file whose note is lost: from the end of the file before it, to the
-// beginning of the next file or of what the log has.
+// guessSpan infers the range of a compacted file whose note is lost: from the end of the previous file to the start of
+// the next file or of the queue's records in the log.
 func (s *salvager) guessSpan(first, last *compacted.Batch) (compacted.Span, error) {
 	a, err := state.ReadAppend(first.Append)
 	q := s.state.Queues.Get(a.Queue)
 	if err != nil || q == nil || uint64(first.Position) < q.Opened {
-		return compacted.Span{}, errors.New("its note is corrupt, and its queue is unknown")
+		return compacted.Span{}, errors.New("the file's metadata is corrupt and its queue is unknown")
 	}
 	t := s.tallyOf(q.ID)
 	span := compacted.Span{Queue: q.ID, From: min(int64(q.Start), first.Base), To: -1, Made: last.Time}
@@ -253,7 +252,7 @@ func (s *salvager) guessSpan(first, last *compacted.Batch) (compacted.Span, erro
 		}
 	}
 	if span.To < 0 && t.packed { // packs may have older batches of the queue, with gaps between them
-		return span, errors.New("its note is corrupt, and the log does not tell where the file ended")
+		return span, errors.New("the file's metadata is corrupt and its end offset cannot be derived from the log")
 	}
 	if span.To < 0 {
 		span.To = max(int64(q.End)-t.records, last.End())
@@ -261,7 +260,7 @@ func (s *salvager) guessSpan(first, last *compacted.Batch) (compacted.Span, erro
 	return span, nil
 }
 
-// losses lists what consumers will miss, with adjacent ranges joined.
+// losses lists the lost ranges, with adjacent ranges joined.
 func (s *salvager) losses() (joined []Loss) {
 	all := s.lost
 	for k, q := range s.state.Queues.All() {
@@ -320,7 +319,7 @@ func (s *salvager) indexIsCurrent() bool {
 		strings.HasSuffix(string(owner), fmt.Sprintf("/%d/files", s.id.Generation))
 }
 
-// dropDamagedIndex removes damaged index files. It comes last: the repair of the log needs the intact ones.
+// dropCorruptIndex removes corrupt index files. It runs last, because the repair of the log needs the intact ones.
 func (s *salvager) dropDamagedIndex() error {
 	for _, kind := range []struct {
 		dir  string

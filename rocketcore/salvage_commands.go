@@ -17,12 +17,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// The checkpoint has the effects of an applied entry, so the entry only has to tell its readers which batches it stored
-// and delivered. The index knows exactly that. A damaged entry is therefore rebuilt from its rows: intact batches stay
-// at their places, the others become placeholders of the same size, and all other commands are dropped. An index that
-// is rebuilt from the result has the same rows.
+// The checkpoint contains the effects of an applied entry, so readers need the entry only for the batches that it
+// stored and delivered, which the index also records. A corrupt entry is therefore rebuilt from its index rows: intact
+// batches keep their locations, the others become placeholders of the same size, and all other commands are dropped. An
+// index rebuilt from the result has the same rows.
 
-// row is a batch of an entry, as the index has it.
+// row is the index data of one batch of an entry.
 type row struct {
 	index.Entry
 	queue  uint64
@@ -92,7 +92,7 @@ func (s *salvager) loadRows(sequence uint64) *segmentRows {
 	return g
 }
 
-// Rebuild makes the commands of a damaged entry in a segment.
+// Rebuild reconstructs the commands of a corrupt entry in a segment.
 func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte) (raftlog.RebuiltEntry, bool) {
 	g := s.rowsOf(sequence)
 	if g == nil || uint64(entry) < g.first || uint64(entry) > g.last {
@@ -111,7 +111,7 @@ func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte)
 	return s.rebuild(g, g.entries[uint64(entry)], false, stored), true
 }
 
-// RebuildPack makes commands for the rows that no intact command of a pack accounts for.
+// RebuildPack reconstructs commands for the rows that no intact command of a pack accounts for.
 func (s *salvager) RebuildPack(p *raftlog.DamagedPack) (entries []raftlog.RebuiltEntry, err error) {
 	g := s.rowsOf(p.Sequence)
 	if g != nil && p.Guessed && s.pieces[p.Sequence] == nil {
@@ -121,7 +121,7 @@ func (s *salvager) RebuildPack(p *raftlog.DamagedPack) (entries []raftlog.Rebuil
 		return nil, nil
 	}
 	if g == nil {
-		return nil, fmt.Errorf("the index of segment %d is corrupt or missing, too", p.Sequence)
+		return nil, fmt.Errorf("the index of segment %d is also corrupt or missing", p.Sequence)
 	}
 	intact := map[uint64]bool{}
 	for i := range p.Intact {
@@ -129,7 +129,7 @@ func (s *salvager) RebuildPack(p *raftlog.DamagedPack) (entries []raftlog.Rebuil
 			intact[uint64(b.At)] = true
 		}
 	}
-	// find returns the damaged command that a row belongs to.
+	// find returns the corrupt command that a row belongs to.
 	find := func(r *row) int {
 		return slices.IndexFunc(p.Damaged, func(c raftlog.DamagedCommand) bool {
 			return uint64(c.Index) == r.Index &&
@@ -182,7 +182,7 @@ func (s *salvager) kept(r *row) bool {
 	return q != nil && q.ID == r.queue && r.End() > int64(q.Start)
 }
 
-// rebuild makes commands for rows of one entry. Stored returns what lies at a row's place.
+// rebuild builds commands for rows of one entry. stored returns the bytes at a row's location.
 func (s *salvager) rebuild(g *segmentRows, rows []row, packed bool, stored func(*row) []byte) (e raftlog.RebuiltEntry) {
 	if len(rows) == 0 {
 		return e
@@ -212,7 +212,7 @@ func (s *salvager) rebuild(g *segmentRows, rows []row, packed bool, stored func(
 	return e
 }
 
-// sameCommand reports whether two consecutive rows go into one command. Appends lie back to back only within one.
+// sameCommand reports whether two consecutive rows belong to one command. Appends are contiguous only within a command.
 func sameCommand(a, b *row) bool {
 	if a.Refers != b.Refers || a.Ordinal+a.Count != b.Ordinal {
 		return false
@@ -227,7 +227,7 @@ func fixed(c state.Command) func(int) raftlog.Command {
 	return func(int) raftlog.Command { return state.Propose(c) }
 }
 
-// delivery makes the shortest command that delivers hidden batches.
+// delivery builds the shortest command that delivers hidden batches.
 func (s *salvager) delivery(rows []row) func(int) raftlog.Command {
 	var queues []state.QueueID
 	var batches []state.HiddenBatch
@@ -247,7 +247,7 @@ func (s *salvager) delivery(rows []row) func(int) raftlog.Command {
 	return fixed(&state.Recall{Deliver: true, Queues: queues, Batches: batches})
 }
 
-// storage makes the command for appends that lie back to back.
+// storage builds the command for contiguous appends.
 func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) func(int) raftlog.Command {
 	appends := make([]state.Append, len(rows))
 	var ending *index.Ending
@@ -284,7 +284,7 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 	case hidden || len(rows) > 1:
 		c := &state.Schedule{}
 		for i, r := range rows {
-			appends[i].Queue = s.keys[r.queue] // the same for all, also if the queue is gone
+			appends[i].Queue = s.keys[r.queue] // the same for all, even if the queue was deleted
 			c.Parts = append(c.Parts, state.ScheduledPart{Append: appends[i]})
 			if r.hidden != nil {
 				c.Parts[i].Due, c.Parts[i].Mark = r.hidden.Due, r.hidden.Mark
@@ -295,8 +295,8 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 	return fixed(&appends[0])
 }
 
-// replacement makes an append of the same size as a damaged one. A control batch is made again: without it, consumers
-// would not know where a transaction ends. Any other batch becomes a placeholder.
+// replacement builds an append of the same size as a corrupt one. A control batch is recreated, because consumers need
+// it to find the end of a transaction. Any other batch becomes a placeholder.
 func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Append {
 	a := state.Append{Queue: queue, Tag: r.Tag, HasTag: r.HasTag, Keyless: true}
 	if e := r.ending; e != nil {
@@ -313,7 +313,7 @@ func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Ap
 	return a
 }
 
-// Sections lists the batches of an entry. The bytes of each command must be in one piece.
+// Sections lists the batches of an entry. The bytes of each command must be contiguous.
 func (s *salvager) Sections(e *raftlog.Entry) (sections []raftlog.Section) {
 	for b := range state.Batches(e) {
 		if b.Append == nil {
@@ -337,7 +337,7 @@ func bytesOf(e *raftlog.Entry, b *state.Batch) []byte {
 	return slices.Concat(c.Head, c.Body)[b.Place.Offset-c.Place.Offset:][:b.Place.Length]
 }
 
-// Blank replaces the damaged batches of an entry for which the index has no rows. Each placeholder keeps the producer
+// Blank replaces the corrupt batches of an entry for which the index has no rows. Each placeholder keeps the producer
 // and sequence of its batch, because the entry may be applied again.
 func (s *salvager) Blank(e *raftlog.Entry) error {
 	for b := range state.Batches(e) {

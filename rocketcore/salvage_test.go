@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	salvageSeeds = flag.Int("salvage.seeds", 15, "damaged places for each kind of file")
+	salvageSeeds = flag.Int("salvage.seeds", 15, "number of corrupted locations for each kind of file")
 
 	salvageQueues  = []message.Queue{testQueue(1, 0), testQueue(1, 1), testQueue(2, 0), testQueue(3, 0)}
 	compactedQueue = salvageQueues[3]
@@ -91,7 +91,7 @@ func (all files) with(name string, change func([]byte)) files {
 // salvageShard is a stopped shard with every kind of file and of batch.
 type salvageShard struct {
 	files
-	crashed files // the same before the clean stop
+	crashed files // the files before the clean stop
 	merge   bool
 	records map[message.Queue][]string
 }
@@ -207,7 +207,7 @@ func (shard *salvageShard) compare(t *testing.T, s *Store, lost []Loss, when str
 	}
 }
 
-// check makes sure that a repaired shard verifies, and that everything that reads its log works.
+// check verifies a repaired shard and exercises every reader of its log.
 func (shard *salvageShard) check(t *testing.T, fs vfs.FS, lost []Loss) {
 	t.Helper()
 	if _, changes, err := runSalvage(fs); changes > 0 || err != nil {
@@ -226,7 +226,7 @@ func (shard *salvageShard) check(t *testing.T, fs vfs.FS, lost []Loss) {
 	verifyFiles(t, s)
 }
 
-// checkCopy copies a shard as a backup does, and verifies the copy after damage has changed it.
+// checkCopy copies a shard as a backup does, applies damage to the copy, and verifies it.
 func checkCopy(t *testing.T, s *Store, damage func(files) files) error {
 	t.Helper()
 	c, err := s.Log().Copy(t.Context())
@@ -341,7 +341,7 @@ func (shard *salvageShard) damageAndSalvage(t *testing.T, names []string, seed u
 	shard.check(t, fs, report.Lost)
 }
 
-// find returns the file that has a text, and its place there.
+// find returns the file that contains a text, and the text's offset.
 func (all files) find(t *testing.T, text string) (string, int) {
 	t.Helper()
 	for _, name := range all.matching("shard/1/log/*.log") {
@@ -385,7 +385,7 @@ func TestSalvageBehindCheckpoint(t *testing.T) {
 	})
 }
 
-// A node that was killed may have several segments behind its checkpoint. The closed ones have sidecars.
+// A killed node may have several segments after its checkpoint. The closed ones have sidecars.
 func TestSalvageWithoutCheckpoint(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewMemory()

@@ -12,7 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// manyQueues opens n queues of up to 65,536 topics. No two of a topic have numbers in a row, which is the case that takes most memory.
+// manyQueues opens n queues of up to 65,536 topics. No topic has consecutive queue numbers, which is the worst case for
+// memory.
 func (s *Store) manyQueues(log *memLog, n int) []message.Queue {
 	queues := make([]message.Queue, n)
 	for i := range queues {
@@ -26,13 +27,13 @@ func (s *Store) manyQueues(log *memLog, n int) []message.Queue {
 
 func heap() uint64 {
 	runtime.GC()
-	runtime.GC() // the first one may leave what finalizers held
+	runtime.GC() // the first collection may leave memory held by finalizers
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
 }
 
-// TestIdleQueuesAreCheap opens a hundred thousand queues, restarts, and looks at the memory of each.
+// TestIdleQueuesAreCheap opens a hundred thousand queues, restarts, and checks the memory per queue.
 func TestIdleQueuesAreCheap(t *testing.T) {
 	const n, limit = 100_000, 200
 	log := newMemLog()
@@ -50,7 +51,7 @@ func TestIdleQueuesAreCheap(t *testing.T) {
 	runtime.KeepAlive(c)
 }
 
-// checkpointOf makes the checkpoint of a machine with n queues, and drops that.
+// checkpointOf returns the checkpoint of a machine with n queues, and discards the machine.
 func checkpointOf(t *testing.T, log *memLog, n int) *memCheckpoint {
 	s := newStore(Config{FS: vfs.NewMemory(), Dir: "shard", UID: testUID, Options: Options{}.WithDefaults()})
 	if err := s.openIndex(); err != nil {
@@ -68,8 +69,8 @@ func checkpointOf(t *testing.T, log *memLog, n int) *memCheckpoint {
 	return c
 }
 
-// TestFreezeDoesNotStallApply changes a hundred thousand queues, freezes, and counts what Freeze itself costs in
-// allocations: they must not depend on the number of queues.
+// TestFreezeDoesNotStallApply changes a hundred thousand queues and checks that the allocations of Freeze do not depend
+// on the number of queues.
 func TestFreezeDoesNotStallApply(t *testing.T) {
 	log := newMemLog()
 	s := machineStore(t, vfs.NewMemory(), log, emptyCheckpoint())

@@ -18,22 +18,24 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-var update = flag.Bool("update", false, "write what scripts answer into testdata")
+var update = flag.Bool("update", false, "update the expected output in testdata")
 
-// TestScripts runs the scripts in testdata/apply against a machine that is fed by hand. A step is lines, "----", and the
-// expected answer up to an empty line. A line is one entry of the log; its commands are separated by ";".
+// TestScripts runs the scripts in testdata/apply against a state machine without raft. A step consists of input lines,
+// "----", and the expected output up to an empty line. Each input line is one log entry, with commands separated by
+// ";".
 //
 //	open 1/0 1/1                 topic/number
 //	append 1/0 n=2 pid=7 epoch=0 seq=0 time=5 max=1000 logtime
 //	trim 1/0 3 · delete 1/0 · commit group 1/0 5 rewind · forget group [1/0] · expire 500 · raw KIND VERSION HEX
-//	coordinate TERM then any of  put:KEY:VALUE drop:KEY commit:GROUP:1/0:OFFSET:EXPIRES forget:GROUP:1/0:TIME forget-all:GROUP
+//	coordinate TERM then any of  put:KEY:VALUE drop:KEY commit:GROUP:1/0:OFFSET:EXPIRES
+//	                             forget:GROUP:1/0:TIME forget-all:GROUP
 //
-// Other lines are no entries: "time MS" sets the log's time, "roll" begins a segment, "checkpoint" publishes one, "give up" fails to,
-// "restart" makes a new machine from the last checkpoint and the log, "lose" does that without index files, "state" prints the
-// queues, "read 1/0 0" reads.
+// Other lines are directives: "time MS" sets the log time, "roll" begins a segment, "checkpoint" publishes a
+// checkpoint, "give up" abandons one, "restart" creates a new machine from the last checkpoint and the log, "lose"
+// restarts without index files, "state" prints the queues, and "read 1/0 0" reads.
 //
-// After each entry the machine's hash, and after each restart its whole state, must be that of a machine which never
-// restarted.
+// The machine's hash after each entry, and its whole state after each restart, must equal those of a machine that never
+// restarts.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/apply/*.txt")
 	if err != nil || len(files) == 0 {
@@ -255,7 +257,7 @@ func (s *script) roll() {
 	for _, store := range []*Store{s.store, s.shadow} {
 		store.machine.SegmentClosed(closed)
 	}
-	// The sidecar stands, as far as later steps can tell.
+	// Later steps expect the sidecar to exist.
 	if err := s.store.machine.index.Settle(context.Background()); err != nil {
 		s.t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// space monitors the shard's disk. It may be nil.
+// space returns the monitor of the shard's disk. It may be nil.
 func (s *Store) space() *diskspace.Monitor { return s.options.Log.Space }
 
 // admit returns a *DiskFullError if an append of size bytes must be rejected. While there is space it costs a few
@@ -76,7 +76,7 @@ func (s *Store) onlyTombstones(q message.Queue, parts []Part) bool {
 }
 
 // Relieve frees disk space without waiting for the usual intervals. It starts retention and compaction in the
-// background, and drops or packs a bounded part of the log. More says that another call would free more. It never
+// background, and drops or packs a bounded part of the log. more reports that another call would free more. It never
 // waits for a command to commit, so it also works while the log is waiting for space.
 func (s *Store) Relieve(ctx context.Context) (more bool, err error) {
 	s.retainNow.Notify()
@@ -87,7 +87,7 @@ func (s *Store) Relieve(ctx context.Context) (more bool, err error) {
 // reclaim frees the segments, and the parts of segments and packs, that are no longer needed.
 func (s *Store) reclaim(ctx context.Context) (more bool, err error) {
 	defer s.space().Refresh()
-	// A checkpoint may fail for lack of space. What earlier ones cover can still be dropped.
+	// A checkpoint may fail for lack of space. Segments that earlier checkpoints cover can still be dropped.
 	err = errors.Join(s.log.Relieve(), s.machine.index.Settle(ctx), s.reclaimer.Free())
 	if s.space().Refresh().Level < diskspace.Full {
 		return false, errors.Join(err, s.reclaimer.Pack(ctx))
@@ -106,7 +106,7 @@ type Usage struct {
 	Kept, Delayed int64
 }
 
-// delayedSample is how many delayed batches Usage takes the average size of.
+// delayedSample is the number of delayed batches that Usage samples for their average size.
 const delayedSample = 4096
 
 // Usage lists the queues that are not empty, in no order.

@@ -15,7 +15,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// smallDisk is a store on a disk whose size the test sets. Queues of topic 1 are compacted, the others kept for ever.
+// smallDisk is a store on a disk whose size the test sets. Queues of topic 1 are compacted; the others have unlimited
+// retention.
 type smallDisk struct {
 	*Store
 	t       *testing.T
@@ -27,7 +28,7 @@ type smallDisk struct {
 	written int
 }
 
-// newSmallDisk starts without a monitor, and so fills the disk as earlier releases did.
+// newSmallDisk starts without a disk monitor, and so fills the disk as builds without a reserve did.
 func newSmallDisk(t *testing.T, sleep func(time.Duration)) *smallDisk {
 	d := &smallDisk{t: t, sleep: sleep, fs: vfs.NewFault(1), newest: map[message.Queue]map[string]string{}}
 	d.open()
@@ -62,7 +63,7 @@ func (d *smallDisk) used() int64 {
 	return int64(total - free)
 }
 
-// restartWith reopens the store with a monitor and so many free bytes.
+// restartWith reopens the store with a monitor and the given free space.
 func (d *smallDisk) restartWith(free int64) {
 	closeStore(d.t, d.Store)
 	d.fs.SetCapacity(d.used() + free)
@@ -77,7 +78,7 @@ func (d *smallDisk) leave(free int64) {
 	d.monitor.Refresh()
 }
 
-// write stores count values of 8 KiB, going round the queues and, in each, a number of keys.
+// write stores count values of 8 KiB, cycling through the queues and, in each, through a number of keys.
 func (d *smallDisk) write(prefix string, keys, count int, queues ...message.Queue) {
 	openQueues(d.t, d.Store, queues...)
 	for i := range count {
@@ -98,7 +99,7 @@ func (d *smallDisk) put(q message.Queue, fields ...string) {
 	mustAppend(d.t, d.Store, Append{Queue: q, Batch: versions(1, fields...)})
 }
 
-// compactOnce moves all that a queue has into one file.
+// compactOnce compacts a whole queue into one file.
 func (d *smallDisk) compactOnce(q message.Queue) {
 	d.sleep(61 * time.Minute)
 	d.put(q, "last=1")
@@ -110,11 +111,11 @@ func (d *smallDisk) compactOnce(q message.Queue) {
 	must.OK(d.t, d.Retain(d.t.Context()))
 }
 
-// relieve does for a minute what the node does under disk pressure.
+// relieve simulates one minute of the node's response to disk pressure.
 func (d *smallDisk) relieve() diskspace.Level {
 	for range 60 {
 		if d.monitor.Refresh().Level > diskspace.Normal {
-			_, _ = d.Relieve(d.t.Context()) // the level tells
+			_, _ = d.Relieve(d.t.Context()) // the disk level shows the result
 		}
 		d.sleep(time.Second)
 	}

@@ -14,20 +14,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// timers is what a leader needs to deliver what falls due: the wheel with the timers of the next minutes. None of it is state;
-// it is read from the index when a leadership begins, and after anything unexpected.
+// timers holds the leader's timer wheel, with the delayed batches that are due in the next minutes. It is not
+// replicated state: it is loaded from the index when a leadership begins and after any error.
 type timers struct {
 	wake notify.Signal
 
-	mu      sync.Mutex // taken under the machine's, never the other way round
+	mu      sync.Mutex // locked after machine.mu, never before
 	wheel   *wheel.Wheel
-	leading bool        // the wheel is kept
+	leading bool        // the wheel is maintained
 	loading bool        // rows beyond the horizon are being read
-	fresh   []wheel.Row // scheduled beyond the horizon meanwhile
+	fresh   []wheel.Row // scheduled beyond the horizon during the load
 	epoch   int         // counts resets
-	next    int64       // due time that the loop sleeps for
+	next    int64       // due time until which the loop sleeps
 
-	queues map[uint64]message.Queue // by number; a cache of run's
+	queues map[uint64]message.Queue // cache of queues by ID
 }
 
 // Limits of one round of deliveries.
@@ -42,7 +42,7 @@ func (t *timers) init(limit int) {
 	t.queues = map[uint64]message.Queue{}
 }
 
-// scheduled is told of every batch that waits for its time from now on.
+// scheduled is called for every newly stored delayed batch.
 func (t *timers) scheduled(r *wheel.Row) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,7 +60,7 @@ func (t *timers) scheduled(r *wheel.Row) {
 	}
 }
 
-// reset empties the wheel. What is being read for it is void.
+// reset empties the wheel and invalidates a running load.
 func (t *timers) reset(floor state.HiddenKey, leading bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,14 +69,14 @@ func (t *timers) reset(floor state.HiddenKey, leading bool) {
 	t.epoch++
 }
 
-// fireRetry is the time until timers that could not be fired are tried again.
+// fireRetry is the retry delay after timers failed to fire.
 const fireRetry = 50 * time.Millisecond
 
-// soon is the shortest sleep. Timers that are due when they are set are run by whoever looks at them, and two of these at one
-// moment of a test's own time bring the race detector down (go1.26).
+// soon is the shortest sleep. A timer that is already due when it is set runs on the goroutine that polls it, and two
+// such timers at the same instant of a test's virtual time crash the race detector (go1.26).
 const soon = time.Nanosecond
 
-// runTimers delivers what falls due under one leadership, until ctx ends.
+// runTimers delivers due batches during one leader term, until ctx is done.
 func (s *Store) runTimers(ctx context.Context, _ uint64) {
 	t := &s.timers
 	t.reset(s.believedFloor(), true)
@@ -93,7 +93,7 @@ func (s *Store) runTimers(ctx context.Context, _ uint64) {
 		err := s.fireDue()
 		if err != nil && s.ctx.Err() == nil {
 			if !errors.Is(err, ErrNotLeader) && !errors.Is(err, state.ErrStaleFire) {
-				s.logger.Warn("timers could not be fired; it is tried again", "err", err)
+				s.logger.Warn("cannot deliver delayed messages, will retry", "err", err)
 			}
 			t.reset(s.timerFloor(), true)
 			sleep.Reset(fireRetry)
@@ -104,14 +104,14 @@ func (s *Store) runTimers(ctx context.Context, _ uint64) {
 	}
 }
 
-// timerFloor is the key up to which nothing is pending.
+// timerFloor returns the key up to which no batch is pending.
 func (s *Store) timerFloor() state.HiddenKey {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	return s.machine.state.Scheduled.Floor()
 }
 
-// believedFloor is the key up to which a leader believes that nothing waits.
+// believedFloor is timerFloor, unless the StaleFires fault is injected.
 func (s *Store) believedFloor() state.HiddenKey {
 	if s.machine.faults.StaleFires {
 		return state.HiddenKey{}
@@ -119,7 +119,7 @@ func (s *Store) believedFloor() state.HiddenKey {
 	return s.timerFloor()
 }
 
-// untilNext is how long nothing falls due; short enough to notice a clock that was set.
+// untilNext returns the time until the next batch is due, at most one second so that clock changes are noticed.
 func (s *Store) untilNext() time.Duration {
 	t := &s.timers
 	t.mu.Lock()
@@ -132,9 +132,9 @@ func (s *Store) untilNext() time.Duration {
 	return max(time.Duration(t.next-now)*time.Millisecond, soon)
 }
 
-// fireDue delivers everything in the wheel that is due. What falls due up to the time of the newest applied entry is complete:
-// whatever is scheduled later has a later due time, or it would have been delivered at once. So if that time has not reached the due time
-// yet, an empty fire makes the log's time go on first.
+// fireDue delivers all due batches in the wheel. The set of batches due up to the time of the newest applied entry is
+// final: a batch scheduled later either has a later due time or is delivered immediately. If that time has not reached
+// the due time yet, an empty Fire command first advances the log time.
 func (s *Store) fireDue() error {
 	for {
 		due, until := s.nextDue()
@@ -167,12 +167,12 @@ func (s *Store) nextDue() (due, until int64) {
 	return math.MaxInt64, until
 }
 
-// takeDue takes what is due out of the wheel, in parts that fit into a command.
+// takeDue removes the due rows from the wheel, in parts that each fit into a command.
 func (s *Store) takeDue(until int64) (parts [][]wheel.Row) {
 	t := &s.timers
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	records := fireItems // of the part, as if it were full
+	records := fireItems // in the current part; starts as if it were full
 	for {
 		r := t.wheel.Next()
 		if r == nil || r.Due > until {
@@ -188,7 +188,7 @@ func (s *Store) takeDue(until int64) (parts [][]wheel.Row) {
 	}
 }
 
-// fireAll proposes one fire for each part, each from where the one before ends, and waits for all of them.
+// fireAll proposes one Fire command per part, each starting where the previous one ends, and waits for all of them.
 func (s *Store) fireAll(from state.HiddenKey, parts [][]wheel.Row) error {
 	tickets := make([]*raftlog.Ticket, 0, len(parts))
 	dues := make([][]wheel.Row, 0, len(parts))
@@ -219,8 +219,8 @@ func (s *Store) fireAll(from state.HiddenKey, parts [][]wheel.Row) error {
 	return failed
 }
 
-// hiddenBatches makes what a command says of scheduled batches. Rows of queues that are gone, and those that were recalled, are left out,
-// unless all are wanted.
+// hiddenBatches converts timer rows to the form used in commands. Unless all is set, it omits recalled batches and
+// those of deleted queues.
 func (s *Store) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []state.HiddenBatch) {
 	var queues []state.QueueID
 	batches := make([]state.HiddenBatch, 0, len(rows))
@@ -250,7 +250,7 @@ func (s *Store) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []st
 	return queues, batches
 }
 
-// queueOf finds a queue by its number. The caller holds the machine's lock.
+// queueOf finds a queue by ID. The caller holds the machine's lock.
 func (s *Store) queueOf(id uint64) (message.Queue, bool) {
 	m, t := s.machine, &s.timers
 	t.mu.Lock()
@@ -264,12 +264,12 @@ func (s *Store) queueOf(id uint64) (message.Queue, bool) {
 	}
 	t.queues = m.state.Queues.ByID()
 	if key, ok = t.queues[id]; !ok {
-		t.queues[id] = message.Queue{} // it is gone for good
+		t.queues[id] = message.Queue{} // deleted; IDs are never reused
 	}
 	return key, ok
 }
 
-// loadTimers has the wheel filled, in the background, if it does not reach far enough.
+// loadTimers refills the wheel in the background if its horizon is too close.
 func (s *Store) loadTimers() {
 	t := &s.timers
 	window := s.options.TimerWindow.Milliseconds()
@@ -285,7 +285,7 @@ func (s *Store) loadTimers() {
 		rows, horizon, err := s.gatherTimers(from, state.HiddenKey{Due: now + window, At: math.MaxUint64}, room)
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.epoch != epoch || t.wheel.Horizon() != from { // emptied, or it had to let go of its later half
+		if t.epoch != epoch || t.wheel.Horizon() != from { // the wheel was reset, or evicted its later half
 			t.loading = t.loading && t.epoch != epoch
 			return
 		}
@@ -293,7 +293,7 @@ func (s *Store) loadTimers() {
 		t.loading, t.fresh = false, nil
 		if err != nil {
 			if s.ctx.Err() == nil {
-				s.logger.Warn("timers could not be read; it is tried again", "err", err)
+				s.logger.Warn("cannot load timers of delayed messages, will retry", "err", err)
 			}
 			return
 		}

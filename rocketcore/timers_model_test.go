@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// timerModel is a store and what ought to be in it.
+// timerModel is a store and its expected content.
 type timerModel struct {
 	t      *testing.T
 	r      *rand.Rand
@@ -35,11 +35,11 @@ type modelTimer struct {
 	due      int64
 	mark     uint32
 	recalled bool
-	early    bool // delivered before it was due, because it was asked for
+	early    bool // delivered early by DeliverNow
 }
 
-// TestTimersModel runs random histories of sends, recalls, crashes, restarts and clocks that are set, and wants every batch that
-// was acknowledged and not recalled to appear once, and not before its time.
+// TestTimersModel runs random histories of sends, recalls, crashes, restarts and clock changes. Every acknowledged
+// batch that was not recalled must appear exactly once, and not before its due time.
 func TestTimersModel(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -114,7 +114,7 @@ func (w *timerModel) run(steps int) {
 	}
 }
 
-// delay is at once, soon, or any time within the limit.
+// delay returns no delay, a short one, or any delay within the limit.
 func (w *timerModel) delay() int64 {
 	switch w.r.IntN(5) {
 	case 0:
@@ -152,7 +152,7 @@ func (w *timerModel) send(n int) {
 	}
 }
 
-// takeOut recalls a timer, or has it delivered now.
+// takeOut recalls a delayed batch, or delivers it immediately.
 func (w *timerModel) takeOut(deliver bool) {
 	w.t.Helper()
 	keys := slices.Sorted(maps.Keys(w.timers))
@@ -224,7 +224,7 @@ func (w *timerModel) restart() {
 	} else {
 		w.counts["crash"]++
 		w.fs.Crash()
-		_ = w.s.Close() // its disk is gone
+		_ = w.s.Close() // the disk has failed
 		w.fs = w.fs.Reboot(vfs.RandomLoss(w.r.Uint64()))
 		w.cfg.FS = w.fs
 	}
@@ -234,11 +234,11 @@ func (w *timerModel) restart() {
 	w.open()
 }
 
-// check reads everything. When some time has passed, what was due before is there.
+// check reads all queues and expects every batch that was due before a short wait.
 func (w *timerModel) check(all bool) {
 	w.t.Helper()
 	before := w.s.Now()
-	w.sleep(1250 * time.Millisecond) // a clock that was set is noticed within a second; a new leader begins after at most 50 ms
+	w.sleep(1250 * time.Millisecond) // a clock change is noticed within a second; a new leader starts within 50 ms
 	synctest.Wait()
 	seen, waiting := map[string]bool{}, int64(0)
 	for _, q := range w.queues {

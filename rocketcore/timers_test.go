@@ -13,7 +13,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// skipClock is a wall clock that can be set. Raft ticks a hundred times a second, also under virtual time, so days are skipped.
+// skipClock is an adjustable wall clock. Raft ticks a hundred times a second even in virtual time, so tests skip days
+// instead of sleeping.
 type skipClock struct{ offset atomic.Int64 }
 
 func (c *skipClock) now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
@@ -28,7 +29,7 @@ func (c *skipClock) skipTo(ms int64, sleep func(time.Duration)) {
 	sleep(time.UnixMilli(ms).Sub(c.now()))
 }
 
-// delayed appends a batch of values that falls due so much later.
+// delayed appends a batch of values with the given delay.
 func delayed(t testing.TB, s *Store, q message.Queue, delay time.Duration, values ...string) Appended {
 	t.Helper()
 	return mustAppend(t, s, Append{
@@ -79,7 +80,7 @@ func TestDelayedBatchesAppearWhenDue(t *testing.T) {
 	})
 }
 
-// TestManyTimers spreads timers over days and segments, reads them back in the order of dues, across restarts.
+// TestManyTimers spreads timers over days and segments, and reads them back in order of due time, across restarts.
 func TestManyTimers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(1, 2))
@@ -135,8 +136,8 @@ func TestManyTimers(t *testing.T) {
 	})
 }
 
-// TestRetentionKeepsDelayedBatches lets everything expire but what waits, and then what was delivered: a segment stays as long as
-// one of its batches is needed, for a queue's retention counts from the due time.
+// TestRetentionKeepsDelayedBatches expires everything except delayed batches, and then the delivered ones. A segment is
+// retained as long as one of its batches is needed, because retention counts from the due time.
 func TestRetentionKeepsDelayedBatches(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		q, noise, clock := testQueue(1, 0), testQueue(2, 0), &skipClock{}

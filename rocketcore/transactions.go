@@ -12,12 +12,13 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Preparation is a transactional message to be stored: an append that nobody sees until Decide says what becomes of it.
+// Preparation is a request to store a transactional (half) message: an append that stays invisible until Decide
+// resolves it.
 type Preparation struct {
 	Append
-	// Group is that of the producers that may decide and can be asked.
+	// Group is the producer group that decides the message and receives status checks.
 	Group string
-	// Immunity is how long nobody is asked.
+	// Immunity is the delay before the first status check.
 	Immunity time.Duration
 }
 
@@ -27,23 +28,24 @@ type PreparedMessage struct {
 	state.PreparedMessage
 }
 
-// Prepare hands a transactional message to the log, like Append, with Append's errors and ErrTooManyPrepared. It is stored once, and no
-// reader of its queue sees it; what Wait returns has no BaseOffset, but the position by which it is decided about, and its
-// number. A batch of an idempotent producer, or one with a due time, can't be a transactional message.
+// Prepare proposes a transactional message to the log. It behaves like Append, and can also fail with
+// ErrTooManyPrepared. The message is stored once and is invisible to readers of its queue. The result of Wait has no
+// BaseOffset, but has the message's number and the position to pass to Decide. A batch of an idempotent producer, or
+// one with a due time, cannot be a transactional message.
 func (s *Store) Prepare(p Preparation) *Pending {
 	fail := func(err error) *Pending { return &Pending{queue: p.Queue, err: err} }
 	if p.Parts != nil || p.Due != 0 {
-		return fail(fmt.Errorf("a transactional message with a due time: %w", ErrInvalidBatch))
+		return fail(fmt.Errorf("a transactional message cannot have a due time: %w", ErrInvalidBatch))
 	}
 	if len(p.Group) > state.MaxGroup {
-		return fail(fmt.Errorf("a producer group with a name of %d bytes: %w", len(p.Group), ErrTooLarge))
+		return fail(fmt.Errorf("producer group name of %d bytes: %w", len(p.Group), ErrTooLarge))
 	}
 	part := [1]Part{{Batch: p.Batch, Attributes: p.Attributes, TagHash: p.TagHash, HasTagHash: p.HasTagHash}}
 	if _, err := s.checkAppend(&Append{}, part[:], state.PrepareBytes(p.Group)); err != nil {
 		return fail(err)
 	}
 	if p.Batch.ProducerID() >= 0 {
-		return fail(fmt.Errorf("a transactional message of the idempotent producer %d: %w", p.Batch.ProducerID(), ErrInvalidBatch))
+		return fail(fmt.Errorf("idempotent producer %d cannot send a transactional message: %w", p.Batch.ProducerID(), ErrInvalidBatch))
 	}
 	c := state.Propose(&state.Prepare{
 		Group: p.Group, Immunity: max(p.Immunity, 0).Milliseconds(), Limit: uint32(s.limits.Load().MaxPrepared), Append: p.command(&part[0]),
@@ -51,7 +53,7 @@ func (s *Store) Prepare(p Preparation) *Pending {
 	return s.pending(s.propose(c), p.Queue)
 }
 
-// Prepared finds a transactional message that waits. Errors: a *DecidedError if it is remembered what became of it, else
+// Prepared returns an undecided transactional message. Errors: a *DecidedError if a decision is recorded, otherwise
 // ErrNotPrepared.
 func (s *Store) Prepared(at message.Position) (PreparedMessage, error) {
 	s.machine.mu.RLock()
@@ -65,7 +67,8 @@ func (s *Store) Prepared(at message.Position) (PreparedMessage, error) {
 	return PreparedMessage{}, fmt.Errorf("position %s: %w", at, ErrNotPrepared)
 }
 
-// PreparedMessages lists up to limit transactional messages that were stored behind a position, in order; 0 lists from the beginning.
+// PreparedMessages lists up to limit undecided transactional messages after a position, in order. Position 0 lists from
+// the beginning.
 func (s *Store) PreparedMessages(after message.Position, limit int) []PreparedMessage {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
@@ -81,14 +84,14 @@ func (s *Store) PreparedMessages(after message.Position, limit int) []PreparedMe
 	return out
 }
 
-// PreparedCount is how many transactional messages wait.
+// PreparedCount returns the number of undecided transactional messages.
 func (s *Store) PreparedCount() int {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	return s.machine.state.Prepared.Len()
 }
 
-// ReadPrepared reads the batch of a transactional message that waits. Its BaseOffset is -1.
+// ReadPrepared reads the batch of an undecided transactional message. Its BaseOffset is -1.
 func (s *Store) ReadPrepared(h PreparedMessage) (Found, error) {
 	v, err := s.machine.view(h.Key)
 	if err == nil && v.id != h.Queue {
@@ -116,11 +119,11 @@ func (s *Store) ReadPrepared(h PreparedMessage) (Found, error) {
 	return out[0], nil
 }
 
-// checksPerCommand keeps commands about many transactional messages small.
+// checksPerCommand limits the number of transactional messages in one command.
 const checksPerCommand = 1024
 
-// DueChecks lists up to limit transactional messages about which somebody is to be asked now; interval is the time between two
-// questions. Age is how long the first of all that wait has been waiting, 0 if none does. It looks at all of them.
+// DueChecks lists up to limit transactional messages whose status check is due; interval is the time between checks.
+// age is the age of the oldest undecided message, or 0 if there is none. It scans all undecided messages.
 func (s *Store) DueChecks(interval time.Duration, limit int) (due []PreparedMessage, age time.Duration) {
 	now := s.Now()
 	s.machine.mu.RLock()
@@ -136,8 +139,9 @@ func (s *Store) DueChecks(interval time.Duration, limit int) (due []PreparedMess
 	return due, age
 }
 
-// CheckPrepared counts a check of each of some transactional messages, so that their number holds over restarts and changes of leader.
-// When it returns, somebody may be asked about those that it returns: the others were decided in between.
+// CheckPrepared increments the check count of transactional messages in the log, so that the count survives restarts
+// and leader changes. It returns the messages for which the caller should send a status check; the others were decided
+// in the meantime.
 func (s *Store) CheckPrepared(ctx context.Context, messages []PreparedMessage) ([]PreparedMessage, error) {
 	var asked []PreparedMessage
 	for part := range slices.Chunk(messages, checksPerCommand) {
@@ -151,7 +155,7 @@ func (s *Store) CheckPrepared(ctx context.Context, messages []PreparedMessage) (
 		}
 		counts, ok := result.([]int)
 		if !ok || len(counts) != len(part) {
-			return asked, fmt.Errorf("result %T: %w", result, ErrFailed)
+			return asked, fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
 		}
 		for i, n := range counts {
 			if n > 0 {
@@ -164,12 +168,12 @@ func (s *Store) CheckPrepared(ctx context.Context, messages []PreparedMessage) (
 	return asked, nil
 }
 
-// Decide says what becomes of a transactional message, once and for all. A commit makes it visible at the end of its queue, a discard
-// at the end of another one, whose bounds of this moment are all that is known of its offset here. It returns nil if the same
-// was decided before.
+// Decide resolves a transactional message permanently. A commit appends it to its queue, and a discard appends it to
+// the queue to; the resulting offset is not returned. Repeating the same decision returns nil.
 //
-// Errors: a *DecidedError if something else was decided before; ErrNotPrepared if no transactional message waits at the position
-// and none is remembered there; ErrUnknownQueue for a discard to a queue that this shard does not hold; those of the log.
+// Errors: a *DecidedError if the message has a different decision; ErrNotPrepared if the position has neither an
+// undecided message nor a recorded decision; ErrUnknownQueue for a discard to a queue that this shard does not hold;
+// the log's errors.
 func (s *Store) Decide(ctx context.Context, at message.Position, o Outcome, to message.Queue) error {
 	h, err := s.Prepared(at)
 	if errors.Is(err, ErrNotPrepared) { // a new leader may not have applied it yet
@@ -198,12 +202,12 @@ func (s *Store) Decide(ctx context.Context, at message.Position, o Outcome, to m
 	}
 	verdicts, ok := result.(state.Decisions)
 	if !ok || len(verdicts) != 1 {
-		return fmt.Errorf("result %T: %w", result, ErrFailed)
+		return fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
 	}
 	return sameDecision(verdicts[0], o)
 }
 
-// sameDecision is nil for the news that what is wanted was decided before.
+// sameDecision returns nil if err reports that the wanted outcome was already decided, and err otherwise.
 func sameDecision(err error, wanted Outcome) error {
 	var before *DecidedError
 	if errors.As(err, &before) && before.Outcome == wanted {
@@ -212,12 +216,12 @@ func sameDecision(err error, wanted Outcome) error {
 	return err
 }
 
-// Outcome is what becomes of a transactional message.
+// Outcome is the decision about a transactional message.
 type Outcome = state.Outcome
 
 // Outcomes.
 const (
 	OutcomeCommit   = state.OutcomeCommit   // delivered to its queue
-	OutcomeRollback = state.OutcomeRollback // forgotten
-	OutcomeDiscard  = state.OutcomeDiscard  // delivered to a queue for what nobody decided about
+	OutcomeRollback = state.OutcomeRollback // dropped
+	OutcomeDiscard  = state.OutcomeDiscard  // delivered to a queue for undecided messages
 )

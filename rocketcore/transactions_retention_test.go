@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestRetentionKeepsHalfMessages lets everything expire but transactional messages that wait, and then what was committed: it counts
-// from the commit. A message that was rolled back keeps nothing.
+// TestRetentionKeepsHalfMessages expires everything except undecided transactional messages, and then the committed
+// ones, whose retention counts from the commit. A rolled-back message retains nothing.
 func TestRetentionKeepsHalfMessages(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		q, noise, clock := testQueue(1, 0), testQueue(2, 0), &skipClock{}

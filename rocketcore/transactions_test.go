@@ -14,11 +14,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// halfWorld is a machine that is fed by hand, beside a model of what its transactional messages should be.
+// halfWorld is a state machine without raft, with a model of its transactional (half) messages.
 type halfWorld struct {
 	*script
 	limit    int
-	shown    map[message.Queue][]string // what readers see
+	shown    map[message.Queue][]string // values visible to readers
 	prepared []*modelHalf
 }
 
@@ -28,10 +28,10 @@ type modelHalf struct {
 	value   string
 	checks  int
 	outcome Outcome
-	gone    bool // with its queue
+	gone    bool // deleted with its queue
 }
 
-// deadEnd is where transactional messages go that nobody decides about.
+// discardQueue receives the transactional messages that are never decided.
 var deadEnd = testQueue(9, 0)
 
 func newHalfWorld(t *testing.T, limit int) *halfWorld {
@@ -40,7 +40,7 @@ func newHalfWorld(t *testing.T, limit int) *halfWorld {
 	return w
 }
 
-// do applies one command as an entry of its own, to the machine and to the one that never restarts.
+// do applies one command as its own entry, to the machine and to the shadow machine that never restarts.
 func (w *halfWorld) do(c state.Command) any {
 	w.t.Helper()
 	w.time++
@@ -64,7 +64,7 @@ func (w *halfWorld) open(queues ...message.Queue) {
 	}
 }
 
-// delete deletes a queue with what waits for it.
+// delete deletes a queue and its undecided messages.
 func (w *halfWorld) delete(q message.Queue) {
 	w.do(&state.DeleteQueues{Queues: []message.Queue{q}})
 	delete(w.shown, q)
@@ -109,7 +109,7 @@ func (w *halfWorld) send(q message.Queue) {
 	}
 }
 
-// decide decides about a transactional message, or about one that never was.
+// decide resolves a transactional message, which may not exist.
 func (w *halfWorld) decide(h *modelHalf, o Outcome) {
 	w.t.Helper()
 	if h == nil {
@@ -236,8 +236,8 @@ func valuesOf(t testing.TB, s *Store, q message.Queue) []string {
 	}
 }
 
-// TestHalfMessagesInEveryOrder goes through every order of a few steps about transactional messages: the last one that was sent is
-// delivered exactly if it was committed before anything else was decided, whatever happens to the node in between.
+// TestHalfMessagesInEveryOrder runs every ordering of a few operations on transactional messages. The last message sent
+// is delivered if and only if its first decision is a commit, regardless of node failures.
 func TestHalfMessagesInEveryOrder(t *testing.T) {
 	last := func(w *halfWorld) *modelHalf {
 		if len(w.prepared) == 0 {
@@ -282,8 +282,8 @@ func pow(base, exponent int) int {
 	return n
 }
 
-// TestHalfMessagesAtRandom does everything at once with many transactional messages, queues that come and go, checkpoints that are
-// written while entries are applied, and index files that get lost.
+// TestHalfMessagesAtRandom runs random operations on many transactional messages, with queue creation and deletion,
+// checkpoints concurrent with apply, and lost index files.
 func TestHalfMessagesAtRandom(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -369,7 +369,7 @@ func TestHalfMessageIsWrittenOnce(t *testing.T) {
 	}
 }
 
-// TestDecideTwice tells what a producer hears that decides again, or about nothing.
+// TestDecideTwice checks the errors for a repeated decision and for an unknown message.
 func TestDecideTwice(t *testing.T) {
 	ctx, q := context.Background(), testQueue(1, 0)
 	s := openStore(t, testConfig(vfs.NewMemory()))

@@ -13,19 +13,19 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// IndexReport is what VerifyIndex found.
+// IndexReport is the result of VerifyIndex.
 type IndexReport struct {
 	Sidecars, Fences int
-	Missing          int // closed segments without a sidecar: it is made at the next start
+	Missing          int // closed segments without a sidecar; rebuilt at the next start
 	Entries          int // index entries that agree with the log
-	KeyFiles, Keys   int // files of keys, and rows in them
-	Unindexed        int // batches in indexed segments that no entry names: refused, superseded, or of queues that are gone
+	KeyFiles, Keys   int // key index files, and their rows
+	Unindexed        int // batches without an index entry: rejected, superseded, or of deleted queues
 	Problems         []error
 }
 
-// VerifyIndex compares the index files of a shard's directory with its log, and changes nothing: each entry has to name
-// a batch of its queue as it stands in the segment, and each queue's offsets have to go on from segment to segment. The
-// shard should not be running. Damage is in the report.
+// VerifyIndex compares the index files of a shard's directory with its log, without modifying them. Each index entry
+// must match a batch of its queue in the segment, and each queue's offsets must be contiguous across segments. The
+// shard should be stopped. Corruption is listed in the report.
 func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 	v := indexVerifier{fs: fs, dir: path.Join(dir, "index"), keys: map[uint64]message.Queue{}, ends: map[uint64]index.Run{}}
 	id, err := raftlog.Identify(fs, dir)
@@ -44,7 +44,7 @@ func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 		return v.report, err
 	}
 	names, err := index.List(fs, v.dir)
-	if err != nil && !errors.Is(err, vfs.ErrNotExist) { // the next start makes it
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) { // the next start creates the directory
 		return v.report, err
 	}
 	v.present = map[index.Name]bool{}
@@ -68,21 +68,21 @@ func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 	return v.report, err
 }
 
-// indexVerifier walks the log with each segment's sidecar beside it.
+// indexVerifier scans the log and compares each segment with its sidecar.
 type indexVerifier struct {
 	fs      vfs.FS
 	dir     string
 	uid     [16]byte
-	keys    map[uint64]message.Queue // of queues that live
+	keys    map[uint64]message.Queue // existing queues, by ID
 	present map[index.Name]bool
 	ends    map[uint64]index.Run // the last run of each queue so far
 	report  IndexReport
 
 	sidecar  bool
 	sequence uint64
-	left     map[uint32]indexed // entries that no batch was found for yet, by offset in the segment
-	keysOf   *keysOf            // of the segment, nil if it has no file of them
-	// references are entries whose batch lies elsewhere and for which no row was found that says where.
+	left     map[uint32]indexed // entries not yet matched to a batch, by offset in the segment
+	keysOf   *keysOf            // nil if the segment has no key index file
+	// references holds the reference entries for which no reference row has been found yet.
 	references map[uint64]indexed
 }
 
@@ -103,7 +103,7 @@ func (v *indexVerifier) problem(err error) {
 	}
 }
 
-// pack begins with what is left of a segment. Its sidecar may have more, and queues may have gaps before and behind.
+// pack begins a packed segment. Its sidecar may have extra entries, and queues may have gaps before and after it.
 func (v *indexVerifier) pack(_ string, g raftlog.SegmentInfo) {
 	clear(v.ends)
 	v.begin(g.Sequence)
@@ -126,14 +126,14 @@ func (v *indexVerifier) begin(sequence uint64) {
 	n := index.Name{Number: sequence}
 	if v.sidecar = v.present[n]; !v.sidecar {
 		v.report.Missing++
-		clear(v.ends) // what it holds is not known
+		clear(v.ends) // the segment's offsets are unknown
 		return
 	}
 	v.report.Sidecars++
 	err := index.Inspect(v.fs, v.dir, v.uid, n, index.Inspector{
 		Run: func(r index.Run, _ uint16) {
 			if last, ok := v.ends[r.Queue]; ok && (r.Base != last.End || r.Before != last.Before+last.Bytes) {
-				v.problem(fmt.Errorf("%s: queue %d goes on at offset %d and byte %d, it ended at %d and %d: %w", n.File(v.dir),
+				v.problem(fmt.Errorf("%s: queue %d continues at offset %d and byte %d, but ended at %d and %d: %w", n.File(v.dir),
 					r.Queue, r.Base, r.Before, last.End, last.Before+last.Bytes, ErrCorrupt))
 			}
 			v.ends[r.Queue] = r
@@ -155,8 +155,8 @@ func (v *indexVerifier) frame(f raftlog.InspectedFrame) error {
 	if !v.sidecar {
 		return nil
 	}
-	// Where the first command's bytes begin in the segment: behind the frame's header, the entry's time and the command's
-	// header (docs/format/entry.md).
+	// The first command's bytes begin after the frame header, the entry's time and the command header
+	// (docs/format/entry.md).
 	offset := uint32(f.Offset+f.Bytes) - uint32(len(f.Payload)+7)&^7 + entryTime
 	for i := range f.Commands {
 		c := &f.Commands[i]
@@ -176,7 +176,7 @@ func (v *indexVerifier) commands(file string, entry uint64, time int64, commands
 	}
 }
 
-// stored is the entry of the log that a batch stands in.
+// stored identifies the log entry that holds a batch.
 type stored struct {
 	file  string
 	entry uint64
@@ -194,7 +194,7 @@ func (v *indexVerifier) batch(f *stored, b *state.Batch) {
 	v.compare(&e, f, b)
 }
 
-// reference looks for the entry that a row of references belongs to.
+// reference finds the index entry that a reference row belongs to.
 func (v *indexVerifier) reference(n index.Name, r *index.Ref) {
 	e, ok := v.references[r.At]
 	if !ok || e.queue != r.Queue || e.Base != r.Base || e.Count != int(r.Count) {
@@ -206,19 +206,19 @@ func (v *indexVerifier) reference(n index.Name, r *index.Ref) {
 	v.report.Entries++
 }
 
-// compare looks at an index entry and the batch that it names.
+// compare checks an index entry against its batch.
 func (v *indexVerifier) compare(e *indexed, f *stored, b *state.Batch) {
 	cmd := b.Append
 	want := index.Entry{
 		Base: e.Base, Count: b.Count, Offset: b.Place.Offset, Size: int(b.Place.Length), Index: f.entry, Ordinal: b.At.Ordinal(),
 		MaxTime: cmd.Batch.MaxTimestamp(), HasTag: cmd.HasTag, Rough: e.Rough,
-		Dated: e.Dated && cmd.Dated(), // it may not be said
+		Dated: e.Dated && cmd.Dated(), // the flag is optional
 	}
 	if cmd.HasTag {
 		want.Tag = cmd.Tag
 	}
 	if cmd.LogAppendTime && e.MaxTime >= f.time || e.Rough {
-		want.MaxTime = e.MaxTime // apply holds the log's time when a new leader's clock is behind
+		want.MaxTime = e.MaxTime // apply does not let the log time go back when a new leader's clock lags
 	}
 	key, live := v.keys[e.queue]
 	if e.Entry != want || live && key != cmd.Queue {
@@ -237,25 +237,25 @@ func (v *indexVerifier) end() {
 		return
 	}
 	for at, e := range v.references {
-		v.problem(fmt.Errorf("%s: queue %d has an entry for offset %d at %s, and no row says where its batch lies: %w",
+		v.problem(fmt.Errorf("%s: queue %d has an entry for offset %d at %s without a reference row: %w",
 			index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, message.Position(at), ErrCorrupt))
 	}
 	for offset, e := range v.left {
-		v.problem(fmt.Errorf("%s: queue %d has an entry for offset %d at byte %d of segment %d, where no batch is: %w",
+		v.problem(fmt.Errorf("%s: queue %d has an entry for offset %d at byte %d of segment %d, but no batch is there: %w",
 			index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, offset, v.sequence, ErrCorrupt))
 	}
 }
 
-// keysOf is what a segment's file of keys has.
+// segmentKeys is the content of a segment's key index file.
 type keysOf struct {
 	file string
 	uid  raftlog.UID
 	rows map[keyAt]bool
-	// bound is how many keys of a record it has. Beyond that a unique id may be there or not.
+	// bound is the number of keys indexed per record. A unique ID beyond it may or may not be indexed.
 	bound int
 }
 
-// oldRecordKeys is the bound of files that note none.
+// oldRecordKeys is the bound for files that do not store one.
 const oldRecordKeys = 128
 
 type keyAt struct {
@@ -263,7 +263,7 @@ type keyAt struct {
 	at   uint64
 }
 
-// openKeys reads a segment's file of keys. Damage is a problem, and then nothing is compared.
+// openKeys reads a segment's key index file. If the file is corrupt, it reports a problem and returns nil.
 func (v *indexVerifier) openKeys(sequence uint64) *keysOf {
 	n, dir := index.KeysName(sequence), path.Join(path.Dir(v.dir), "keys")
 	if !v.present[n] {
@@ -283,15 +283,15 @@ func (v *indexVerifier) openKeys(sequence uint64) *keysOf {
 	return k
 }
 
-// lack says which key of a stored batch the file does not have.
+// lack returns an error if a key of a stored batch is missing from the file.
 func (k *keysOf) lack(cmd *state.Append, at uint64) (missing error) {
 	if k == nil {
 		return nil
 	}
 	seed := index.NewKeySeed(k.uid, cmd.Queue.Topic)
-	_ = cmd.Batch.EachKey(message.Limits{}, func(key []byte, nth int) { // what can't be decoded has none
+	_ = cmd.Batch.EachKey(message.Limits{}, func(key []byte, nth int) { // an undecodable batch has no keys
 		if nth < k.bound && !k.rows[keyAt{uint32(seed.Hash(key) >> 32), at}] {
-			missing = fmt.Errorf("%s: the key %q of the batch at %s is not there: %w", k.file, key, message.Position(at), ErrCorrupt)
+			missing = fmt.Errorf("%s: key %q of the batch at %s is missing: %w", k.file, key, message.Position(at), ErrCorrupt)
 		}
 	})
 	return missing

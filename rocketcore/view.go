@@ -10,15 +10,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// view is what a read needs of a queue's state, copied.
+// view is a copy of the queue state that a read needs.
 type view struct {
 	key         message.Queue
 	id          uint64
 	start, end  message.Offset
-	stable      message.Offset // below it no transaction is open
-	logged      message.Offset // the first that is read from the log: what is kept before it lies in files
+	stable      message.Offset // last stable offset
+	logged      message.Offset // first offset read from the log; earlier offsets are in compacted files
 	compacted   state.Compacted
-	files       *compacted.Set // those before logged
+	files       *compacted.Set // hold the offsets below logged
 	total       int64
 	trimmed     int64
 	kept        int64 // bytes
@@ -31,7 +31,7 @@ type view struct {
 func (m *machine) view(k message.Queue) (view, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if m.closed { // who waits for the queue is told that it has changed, and has to learn why
+	if m.closed { // a waiter that Close wakes must see why
 		return view{}, ErrClosed
 	}
 	q := m.state.Queues.Get(k)
@@ -45,7 +45,7 @@ func (m *machine) view(k message.Queue) (view, error) {
 	}, nil
 }
 
-// stable is where a queue ends for readers of committed records. The caller holds mu.
+// stable returns a queue's last stable offset. The caller holds mu.
 func (m *machine) stable(q *state.Queue) message.Offset {
 	if m.faults.UnstableReads {
 		return q.End
@@ -53,7 +53,7 @@ func (m *machine) stable(q *state.Queue) message.Offset {
 	return m.state.Producers.Stable(q)
 }
 
-// moved says that a view is out of date in a way that may have made a read at offset fail.
+// moved reports whether a view is stale in a way that may have made a read at offset fail.
 func (m *machine) moved(v *view, offset message.Offset) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -62,7 +62,8 @@ func (m *machine) moved(v *view, offset message.Offset) bool {
 		q.Start > offset || q.Compacted.Until > max(v.compacted.Until, offset)
 }
 
-// compacted says that a part of the queue which the view has in the log went to files since: what was not found there may be in them.
+// compacted reports whether part of the queue has moved from the log to compacted files since the view was taken, so
+// that a lookup in the log may have missed it.
 func (m *machine) compacted(v *view) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -70,8 +71,8 @@ func (m *machine) compacted(v *view) bool {
 	return q != nil && q.ID == v.id && q.Compacted.Until > v.compacted.Until
 }
 
-// withView calls do with a queue's state, and again if retention passed the queue's beginning, a part of it was compacted, or a snapshot
-// replaced the log in the middle of it: then do may have failed, or found too little, because a segment is gone.
+// withView calls do with a view of a queue. It retries if retention, compaction or a snapshot changed the queue during
+// the call, because a deleted segment may have made do fail or miss records.
 func (s *Store) withView(q message.Queue, do func(v *view) error) error {
 	for {
 		v, err := s.machine.view(q)
@@ -84,7 +85,7 @@ func (s *Store) withView(q message.Queue, do func(v *view) error) error {
 	}
 }
 
-// firstEntry returns the queue's first index entry that ends beyond offset after and that match accepts; want prunes runs.
+// firstEntry returns the queue's first index entry that ends beyond offset after and satisfies match. want prunes runs.
 func (s *Store) firstEntry(v *view, after message.Offset, want func(index.Run) bool, match func(*index.Entry) bool) (place, bool, error) {
 	var found place
 	ok := false
@@ -104,34 +105,34 @@ func (s *Store) firstEntry(v *view, after message.Offset, want func(index.Run) b
 	return found, ok, err
 }
 
-// place is a batch that was found in the index.
+// batchLocation is a batch's index entry and its location in the log.
 type place struct {
 	index.Entry
 	leaf index.Leaf
 
-	// What resolve sets.
-	sequence uint64           // of the segment that the bytes lie in
-	queue    uint64           // number of the queue for which they were stored, if they were hidden
-	prepared message.Position // where they became a transactional message
-	due      int64            // until when they were delayed
+	// Set by resolve.
+	sequence uint64           // segment that holds the bytes
+	queue    uint64           // ID of the queue for which a hidden batch was stored
+	prepared message.Position // position as a transactional message
+	due      int64            // due time of a delayed batch
 }
 
-// resolve finds where the batch's bytes lie.
+// resolve finds the location of the batch's bytes.
 func (s *Store) resolve(p *place) error {
 	if p.sequence = p.leaf.Sequence(); !p.Refers {
 		return nil
 	}
 	r, ok, err := p.leaf.Ref(p.At())
 	if err != nil || !ok {
-		return errors.Join(err, fmt.Errorf("the batch at offset %d was hidden: its reference is not in the index: %w", p.Base, ErrCorrupt))
+		return errors.Join(err, fmt.Errorf("the reference of the delayed or transactional batch at offset %d is not in the index: %w", p.Base, ErrCorrupt))
 	}
 	return s.resolveHidden(p, state.HiddenKey{Due: r.Due, At: r.Body})
 }
 
-// resolveHidden finds where the bytes of a hidden batch lie.
+// resolveHidden finds the location of a hidden batch's bytes.
 func (s *Store) resolveHidden(p *place, k state.HiddenKey) error {
 	missing := func(what string) error {
-		return fmt.Errorf("the batch at offset %d was hidden: its %s is not in the index: %w", p.Base, what, ErrCorrupt)
+		return fmt.Errorf("delayed or transactional batch at offset %d: its %s is not in the index: %w", p.Base, what, ErrCorrupt)
 	}
 	home, ok := s.machine.index.LeafAt(message.Position(k.At).Index())
 	if !ok {
@@ -139,7 +140,7 @@ func (s *Store) resolveHidden(p *place, k state.HiddenKey) error {
 	}
 	row, ok, err := home.Hidden(k)
 	if err != nil || !ok || int(row.Count) != p.Count {
-		return errors.Join(err, missing("place"))
+		return errors.Join(err, missing("location"))
 	}
 	p.sequence, p.Offset, p.Size, p.queue = home.Sequence(), row.Offset, int(row.Size), row.Queue
 	if k.Due == state.PreparedDue {

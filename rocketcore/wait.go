@@ -8,11 +8,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// waiter is somebody who waits for a queue to change. It stands in the ring of machine.waiters while queue is set; its links are guarded
-// by the machine's mu. Whoever takes it out tells it: by closing ready, or through notify.
+// waiter waits for a queue to change. It is linked into a ring in machine.waiters while queue is set; machine.mu guards
+// the links. The code that unlinks it wakes it, by closing ready or through notify.
 type waiter struct {
 	key        message.Queue
-	queue      uint64 // the queue's number; 0: it waits for nothing
+	queue      uint64 // queue ID; 0 if not waiting
 	from       message.Offset
 	isolation  Isolation
 	prev, next *waiter
@@ -22,15 +22,16 @@ type waiter struct {
 	notified atomic.Bool
 }
 
-// tell is called with mu held, so that a waiter whose Watch was stopped is not touched any more. It does not wait: a notification that was
-// not taken yet says enough.
+// signal is called with mu held, so that a waiter is never accessed after its Watch was stopped. It does not block: a
+// pending notification is sufficient.
 func (w *waiter) tell() {
 	w.notified.Store(true)
 	w.notify.Notify()
 }
 
-// Arrivals returns a channel that is closed as soon as the queue has something to read beyond from, or the queue is deleted, or its
-// start moves beyond from, or the store closes. It costs no goroutine. Cancel must be called, and may be called twice.
+// Arrivals returns a channel that is closed when the queue has readable records at or after from, is deleted or is
+// trimmed beyond from, or when the store closes. It starts no goroutine. cancel must be called, and may be called
+// twice.
 func (s *Store) Arrivals(q message.Queue, from message.Offset, i Isolation) (ready <-chan struct{}, cancel func()) {
 	w := &waiter{from: from, isolation: i, ready: make(chan struct{})}
 	if !s.machine.await(q, w) {
@@ -39,7 +40,7 @@ func (s *Store) Arrivals(q message.Queue, from message.Offset, i Isolation) (rea
 	return w.ready, func() { s.machine.leave(w) }
 }
 
-// Waits says whether anybody waits for the queue to grow.
+// Waits reports whether any reader is waiting for new records in the queue.
 func (s *Store) Waits(q message.Queue) bool {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
@@ -47,14 +48,15 @@ func (s *Store) Waits(q message.Queue) bool {
 	return known != nil && known.Watched
 }
 
-// Watch waits for one of many queues, without memory of its own for each wait. The zero value waits for nothing. It must not
-// be copied while it waits.
+// Watch waits for one of many queues without allocating per wait. The zero value is idle. It must not be copied while
+// it waits.
 type Watch struct {
 	w       waiter
 	machine *machine
 }
 
-// Watch has changed notified, once, when what Arrivals waits for has happened. The signal may be that of many watches; who hears it finds out by Watch.Notified which. The watch must be stopped, or have been notified, before it is set again.
+// Watch notifies changed once, on the same conditions as Arrivals. Many watches may share a signal; Watch.Notified
+// identifies those that fired. A watch must be stopped or notified before it is set again.
 func (s *Store) Watch(w *Watch, changed notify.Signal, q message.Queue, from message.Offset, i Isolation) {
 	w.machine = s.machine
 	w.w.from, w.w.isolation, w.w.notify = from, i, changed
@@ -64,10 +66,10 @@ func (s *Store) Watch(w *Watch, changed notify.Signal, q message.Queue, from mes
 	}
 }
 
-// Notified says that the watch has been notified since it was set, and waits no longer.
+// Notified reports whether the watch has fired since it was set.
 func (w *Watch) Notified() bool { return w.w.notified.Load() }
 
-// Stop ends the waiting. Afterwards there is no notification any more, and the watch may be set again.
+// Stop cancels the watch. No notification is sent afterwards, and the watch may be set again.
 func (w *Watch) Stop() {
 	if w.machine != nil {
 		w.machine.leave(&w.w)
@@ -75,7 +77,7 @@ func (w *Watch) Stop() {
 	}
 }
 
-// await puts a waiter in; false if it has nothing to wait for.
+// await registers a waiter. It returns false if there is no need to wait.
 func (m *machine) await(key message.Queue, w *waiter) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -100,7 +102,7 @@ func (m *machine) enter(w *waiter) {
 	w.prev.next, first.prev = w, w
 }
 
-// arrived says that a waiter has waited long enough. The caller holds mu.
+// arrived reports whether a waiter's condition is met. The caller holds mu.
 func (m *machine) arrived(q *state.Queue, w *waiter) bool {
 	end := q.End
 	if w.isolation != ReadUncommitted {
@@ -118,7 +120,7 @@ func (m *machine) leave(w *waiter) {
 	}
 }
 
-// watch lets the state tell of a queue's changes as long as somebody waits for them, and returns the queue; nil if it is gone.
+// watch sets the queue's Watched flag to whether it has waiters, and returns the queue, or nil if it was deleted.
 func (m *machine) watch(key message.Queue, id uint64) *state.Queue {
 	q := m.state.Queues.Get(key)
 	if q == nil || q.ID != id {
@@ -128,7 +130,7 @@ func (m *machine) watch(key message.Queue, id uint64) *state.Queue {
 	return q
 }
 
-// takeOut takes a waiter out of its ring. The caller holds mu.
+// unlink removes a waiter from its ring. The caller holds mu.
 func (m *machine) takeOut(w *waiter) {
 	switch {
 	case w.next == w:
@@ -140,8 +142,8 @@ func (m *machine) takeOut(w *waiter) {
 	w.queue, w.prev, w.next = 0, nil, nil
 }
 
-// wake takes out those who wait for what has happened to a queue, all of them if it is gone, and adds those with a channel of their own to
-// woken. The caller holds mu.
+// wake unlinks a queue's waiters whose condition is met, or all of them if the queue was deleted. It appends those with
+// their own channel to woken. The caller holds mu.
 func (m *machine) wake(id uint64, woken []*waiter) []*waiter {
 	first := m.waiters[id]
 	if first == nil {
@@ -166,7 +168,7 @@ func (m *machine) wake(id uint64, woken []*waiter) []*waiter {
 	return woken
 }
 
-// wakeAll ends all waiting: the store closes, or its log became another one. The caller holds mu.
+// wakeAll wakes all waiters when the store closes or its log is replaced. The caller holds mu.
 func (m *machine) wakeAll() {
 	for _, first := range m.waiters {
 		for w := first; w != nil; {

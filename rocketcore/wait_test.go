@@ -25,7 +25,7 @@ func TestArrivals(t *testing.T) {
 	wait := func(q message.Queue, from message.Offset) <-chan struct{} {
 		c, cancel := s.store.Arrivals(q, from, ReadUncommitted)
 		t.Cleanup(cancel)
-		t.Cleanup(cancel) // twice is allowed
+		t.Cleanup(cancel) // cancel may be called twice
 		return c
 	}
 	for _, step := range []struct {
@@ -65,7 +65,7 @@ func TestArrivals(t *testing.T) {
 			}
 		}
 	}
-	if left != 1 { // for offset 7, which has not come yet
+	if left != 1 { // the waiter for offset 7, which is not written yet
 		t.Errorf("%d waiters are left", left)
 	}
 	c = wait(a, 1000)
@@ -75,7 +75,7 @@ func TestArrivals(t *testing.T) {
 	}
 }
 
-// One bell stands for many watches; those that rang say so, and can be set again.
+// Many watches share one signal. Those that fired report it and can be set again.
 func TestWatches(t *testing.T) {
 	s := newScript(t)
 	s.line("open 1/0 1/1 1/2")
@@ -134,7 +134,7 @@ func TestWatches(t *testing.T) {
 	}
 }
 
-// TestArrivalWakesReaders measures from the answer of an append to the wake-up, over a real log.
+// TestArrivalWakesReaders measures the time from an append's result to the reader's wake-up, with a real log.
 func TestArrivalWakesReaders(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	q := testQueue(1, 0)
