@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// AlterSettings changes what is set on this running node, or on all nodes (image.NoNode), and makes it hold.
+// AlterSettings changes and applies the dynamic settings of this node, or of all nodes (image.NoNode).
 func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change controller.ConfigChange, dry bool) error {
 	change.Ops = slices.Clone(change.Ops)
 	for i := range change.Ops {
@@ -38,8 +38,8 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 	return s.settle(ctx)
 }
 
-// withoutRepetitions drops operations that say the same again by another name of a setting, as those of Kafka's tools do that slow down
-// what moves.
+// dedupeOps drops operations that repeat an earlier one under an alias of the setting, as Kafka's tools do when they
+// throttle a reassignment.
 func withoutRepetitions(ops []controller.ConfigOp) (kept []controller.ConfigOp) {
 	for _, op := range ops {
 		if !slices.ContainsFunc(kept, func(k controller.ConfigOp) bool {
@@ -51,23 +51,24 @@ func withoutRepetitions(ops []controller.ConfigOp) (kept []controller.ConfigOp) 
 	return kept
 }
 
-// resolve gives an operation the setting's own name and a checked value. A change to a list becomes the whole list.
+// resolve rewrites an operation with the setting's canonical name and a validated value. An append or subtract becomes
+// a set of the whole list.
 func (s *settings) resolve(op *controller.ConfigOp, on image.NodeID) error {
 	setting, alias, ok := FindSetting(op.Name)
 	switch {
 	case !ok:
-		return refusal(controller.ErrInvalidRequest, "there is no setting %.100q of a node%s", op.Name, insteadSentence(op.Name))
+		return refusal(controller.ErrInvalidRequest, "unknown node setting %.100q%s", op.Name, insteadSentence(op.Name))
 	case op.Op == controller.OpDelete:
 		op.Name = setting.Name
 		return nil
 	case setting.Static:
 		return errStatic(setting)
 	case on == image.NoNode && setting.Single:
-		return refusal(controller.ErrInvalidRequest, "%s differs from node to node, and can't be set on all at once", setting.Name)
+		return refusal(controller.ErrInvalidRequest, "%s is a per-node setting and cannot be set cluster-wide", setting.Name)
 	case op.Value == nil:
-		return refusal(controller.ErrInvalidRequest, "%s is to be set to no value; delete it instead", setting.Name)
+		return refusal(controller.ErrInvalidRequest, "%s cannot be set to null; delete it instead", setting.Name)
 	case op.Op != controller.OpSet && setting.Type() != controller.TypeList:
-		return refusal(controller.ErrInvalidRequest, "%s is no list, so nothing can be appended to it or subtracted from it", setting.Name)
+		return refusal(controller.ErrInvalidRequest, "%s is not a list and does not support append or subtract", setting.Name)
 	}
 	value, err := setting.Check(*op.Value, alias)
 	if err != nil {
@@ -80,7 +81,7 @@ func (s *settings) resolve(op *controller.ConfigOp, on image.NodeID) error {
 	return nil
 }
 
-// insteadSentence says what holds in place of a setting that there is not, or which may have been meant.
+// unknownSettingHint describes duolog's equivalent of an unsupported setting, or suggests the closest known name.
 func insteadSentence(name string) string {
 	if f, known := FindForeign(name); known {
 		return ". " + f.Doc
@@ -91,7 +92,7 @@ func insteadSentence(name string) string {
 	return ""
 }
 
-// editList adds items to a comma-separated list, or takes them out of it.
+// editList adds items to a comma-separated list or removes them from it.
 func editList(list, items string, add bool) string {
 	edited := split(list)
 	for _, item := range split(items) {
@@ -104,7 +105,7 @@ func editList(list, items string, add bool) string {
 	return strings.Join(edited, ",")
 }
 
-// try says why a change, of which every part is right for itself, can't hold on this node.
+// validateChange checks that a change, whose operations are individually valid, gives this node a valid configuration.
 func (s *settings) try(on image.NodeID, change controller.ConfigChange) error {
 	now := s.now.Load()
 	onAll, onNode := maps.Clone(now.onAll), maps.Clone(now.onNode)

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// API is what a node offers package httpapi: it says who a caller is, connects the caller to the fronts, and gathers figures from all nodes.
-// Admit comes first: the other methods need a node that is ready. docs/decisions/http-api.md gives the reasons.
+// API is the node's interface to package httpapi: it authenticates callers, connects them to the fronts, and collects
+// statistics from all nodes. Call Admit first: the other methods require a ready node. See docs/decisions/http-api.md.
 type API struct {
 	b        *Broker
 	listener *wire.Listener // image.APIListener
@@ -21,13 +21,13 @@ type API struct {
 	surveys  surveyCache
 }
 
-// Why a caller is not served.
+// Errors for rejected HTTP API requests.
 var (
-	ErrNotReady    = errors.New("the node does not serve the HTTP API now")
+	ErrNotReady    = errors.New("HTTP API unavailable")
 	ErrAPIClosed   = errors.New("the HTTP API is closed")
-	ErrUnknownHost = errors.New("the node does not know this host name")
-	ErrLoginFailed = errors.New("the login has failed")
-	ErrForbidden   = errors.New("duolog acl explain says why")
+	ErrUnknownHost = errors.New("unknown host name")
+	ErrLoginFailed = errors.New("authentication failed")
+	ErrForbidden   = errors.New("run duolog acl explain for details")
 	ErrNotFound    = errors.New("does not exist")
 )
 
@@ -38,7 +38,7 @@ func newAPI(b *Broker) (*API, error) {
 	return &API{b: b, listener: l}, err
 }
 
-// open begins to serve callers, and other nodes on their behalf.
+// open starts serving callers, including those whose requests other nodes relay.
 func (a *API) open() {
 	if a.b.peers != nil {
 		a.b.peers.mesh.Handle(serviceSurvey, a.answerSurvey)
@@ -52,47 +52,47 @@ func (a *API) open() {
 
 func (a *API) close(ctx context.Context) {
 	a.ready.Store(false)
-	_ = a.listener.Close(ctx) // callers whose requests are cut get an error
+	_ = a.listener.Close(ctx) // interrupted requests fail with an error
 }
 
 // Metrics is the node's registry.
 func (a *API) Metrics() *metrics.Registry { return a.b.metrics }
 
-// Image is the newest metadata.
+// Image returns the latest metadata image.
 func (a *API) Image() *image.Image { return a.b.shards.image() }
 
-// NodeID is the number of the node that answers.
+// NodeID returns the id of this node.
 func (a *API) NodeID() int32 { return a.b.NodeID() }
 
-// Version is that of the binary.
+// Version returns the version of the binary.
 func (a *API) Version() string { return a.b.opts.Version }
 
 // Addresses are the node's listeners.
 func (a *API) Addresses() []Address { return a.b.Addresses() }
 
-// TopicDefaults are what holds for topics without configs.
+// TopicDefaults returns the settings of topics without config overrides.
 func (a *API) TopicDefaults() image.Settings { return a.b.now().topicDefaults() }
 
-// HasQuorum says whether this node reaches a leader of the metadata quorum.
+// HasQuorum reports whether this node can reach the leader of the metadata quorum.
 func (a *API) HasQuorum() bool { return a.b.meta.InTouch() }
 
-// HasPermissions says whether an authorizer is on.
+// AuthorizerEnabled reports whether authorization is enabled.
 func (a *API) HasPermissions() bool { return a.b.authorizer.Settings().On }
 
-// sees says whether a list may show a caller a topic or a group.
+// canDescribe reports whether a listing may include a topic or group for the caller.
 func (a *API) sees(c Caller, img *image.Image, t image.ResourceType, name string) bool {
 	return a.b.authorizer.Sees(img, c.client(), image.DescribeOp, t, name)
 }
 
-// mayOnCluster refuses a caller who lacks a permission on the cluster.
+// authorizeCluster returns an error unless the caller is authorized for an operation on the cluster.
 func (a *API) mayOnCluster(c Caller, o image.Operation) error {
 	if !a.b.authorizer.May(a.Image(), c.client(), o, image.ClusterResource, image.ClusterName) {
-		return fmt.Errorf("%q may not %v the cluster; %w", c.Principal, o, ErrForbidden)
+		return fmt.Errorf("%q is not authorized to %v the cluster; %w", c.Principal, o, ErrForbidden)
 	}
 	return nil
 }
 
-// ConsoleURL is where a browser finds the console, "" if the node has none.
+// ConsoleURL returns the URL of the web console, or "" if the node does not serve it.
 func (b *Broker) ConsoleURL() string {
 	d, access := b.listener(HTTP), b.now().APIAccess
 	if d == nil || b.api == nil || !b.serves() || access == accessOff {

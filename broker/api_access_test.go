@@ -6,7 +6,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// An HTTP port is no weaker by default than the listeners for clients.
+// By default, the HTTP listener is at least as protected as the client listeners.
 func TestWhereTheAPINeedsALogin(t *testing.T) {
 	for listeners, want := range map[string]bool{
 		"HTTP://127.0.0.1:1,PLAINTEXT://127.0.0.1:2,SASL_PLAINTEXT://:3": false,

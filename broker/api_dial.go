@@ -16,24 +16,25 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// The HTTP API is a client of the fronts, on connections in memory that carry the caller's principal and address. So the fronts decide
-// permissions, apply quotas and write the audit log as for any other client.
+// The HTTP API is a client of the fronts, over in-memory connections that carry the caller's principal and address. The
+// fronts therefore authorize, apply quotas and write the audit log as for any other client.
 
 const (
-	// relayTimeout is longer than any verb waits.
+	// relayTimeout is longer than the timeout of any admin operation.
 	relayTimeout = time.Minute
-	// maxRelayed bounds a request to another node, and its answer.
+	// maxRelayed limits the size of a relayed request and of its response.
 	maxRelayed = 32 << 20
 )
 
-// Address is what Dial takes for this node. The fronts name those of the others.
+// Address returns this node's address for Dial. The fronts advertise the addresses of other nodes.
 func (a *API) Address() string { return fmt.Sprint(image.APIHost, a.b.id(), ":1") }
 
-// Dial connects a caller to a node, as to a listener for Kafka's clients. Only this node takes the preface of tools.
+// Dial connects a caller to a node as if through a Kafka listener. Only the local node accepts the preface that
+// duolog's tools send.
 func (a *API) Dial(c Caller, address string) (net.Conn, error) {
 	var id image.NodeID
 	if _, err := fmt.Sscanf(address, image.APIHost+"%d:", &id); err != nil {
-		return nil, fmt.Errorf("%q is no address of listener %s", address, image.APIListener)
+		return nil, fmt.Errorf("%q is not an address of listener %s", address, image.APIListener)
 	}
 	if id == a.b.id() {
 		return a.connect(c), nil
@@ -61,15 +62,16 @@ func (a *API) connect(c Caller) net.Conn {
 	return near
 }
 
-// relayed is a Kafka request for another node. Nodes believe each other who the caller is, as with forwarded RocketMQ requests.
+// relayRequest is a Kafka request for another node. Nodes trust the caller identity that a peer reports, as with
+// forwarded RocketMQ requests.
 type relayed struct {
 	Caller Caller
 	Frame  []byte
 }
 
-// relay passes the requests of a connection to another node until either side ends.
+// relay forwards the requests of a connection to another node until either side closes.
 func (a *API) relay(c Caller, to image.NodeID, conn net.Conn) {
-	defer func() { _ = conn.Close() }() // which tells the client to try again
+	defer func() { _ = conn.Close() }() // makes the client retry
 	ctx, cancel := context.WithTimeout(a.b.ctx, relayTimeout)
 	defer cancel()
 	for {
@@ -97,14 +99,14 @@ func (a *API) answerRelay(ctx context.Context, _ peer.Identity, body []byte) ([]
 	conn := a.connect(r.Caller)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	context.AfterFunc(ctx, func() { _ = conn.Close() }) // a pipe always closes
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // closing a pipe cannot fail
 	if _, err := conn.Write(r.Frame); err != nil {
 		return nil, err
 	}
 	return readFrame(conn)
 }
 
-// readFrame returns a frame with its length.
+// readFrame returns a frame including its length prefix.
 func readFrame(from io.Reader) ([]byte, error) {
 	frame := make([]byte, 4)
 	if _, err := io.ReadFull(from, frame); err != nil {
@@ -112,7 +114,7 @@ func readFrame(from io.Reader) ([]byte, error) {
 	}
 	size := binary.BigEndian.Uint32(frame)
 	if size > maxRelayed {
-		return nil, fmt.Errorf("a frame of %d bytes is not passed between nodes, the limit is %d", size, maxRelayed)
+		return nil, fmt.Errorf("frame of %d bytes exceeds the relay limit of %d bytes", size, maxRelayed)
 	}
 	frame = append(frame, make([]byte, size)...)
 	_, err := io.ReadFull(from, frame[4:])
@@ -128,7 +130,7 @@ type callerConn struct {
 func (c *callerConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.caller.Remote) }
 func (c *callerConn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.caller.Local) }
 
-// Write fails as a socket does whose client has gone, which is not worth a line of the log.
+// Write reports a closed pipe as a closed socket, so that a client disconnect is not logged.
 func (c *callerConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	if errors.Is(err, io.ErrClosedPipe) {
@@ -137,7 +139,7 @@ func (c *callerConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// noSocket belongs to a listener that is handed its connections.
+// noSocket is the net.Listener of a wire.Listener whose connections are passed in directly.
 type noSocket struct{}
 
 func (noSocket) Accept() (net.Conn, error) { return nil, net.ErrClosed }

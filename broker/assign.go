@@ -15,36 +15,36 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// An assigner opens in each shard the queues that the image puts there, and deletes those that it no longer has.
+// An assigner opens the queues that the image assigns to each shard, and deletes the queues that the image has dropped.
 //
-// Only a shard's leader can do that. The other replicas watch until it is done, so that whoever of them leads next knows what
-// is left to do. A change costs work for the topics that are new, changed or gone, and none for the others.
+// Only a shard's leader can do this. Followers track the progress, so that the next leader knows the remaining work.
+// The cost of a metadata change is proportional to the number of created, changed and deleted topics.
 type assigner struct {
 	shards *shards
 
 	work  sync.Mutex              // held during reconcile
-	noted *image.Image            // guarded by work; what was taken into the tasks
+	noted *image.Image            // guarded by work; the last image merged into tasks
 	tasks map[image.ShardID]*task // guarded by work
 
 	mu      sync.Mutex
-	version uint64           // guarded by mu; of the newest image that all shards here are in step with
-	moved   notify.Broadcast // version has risen
+	version uint64           // guarded by mu; the latest image version that all local shards have applied
+	moved   notify.Broadcast // signals that version increased
 }
 
 func newAssigner(s *shards) *assigner {
 	return &assigner{shards: s, noted: new(image.Image), tasks: map[image.ShardID]*task{}}
 }
 
-// task is what the queues of a shard lack, and what they have too much.
+// task lists the queues that a shard must open and delete.
 type task struct {
 	store *rocketcore.Store
-	// term is the leadership of this replica under which all queues were compared last; 0: none.
+	// term is this replica's leader term at the last full comparison of queues, or 0.
 	term       uint64
 	open, gone []message.Queue
 }
 
-// reconcile brings the open shards in step with img. False without an error says that other nodes, who lead them, have not
-// done their part yet.
+// reconcile brings the open shards in sync with img. It returns false without an error if shards led by other nodes
+// still have pending work.
 func (a *assigner) reconcile(ctx context.Context, img *image.Image) (inStep bool, err error) {
 	a.work.Lock()
 	defer a.work.Unlock()
@@ -86,13 +86,13 @@ func (a *assigner) lags(img *image.Image, id image.ShardID) bool {
 	return ours && shard.Lags(replica)
 }
 
-// note takes what img changes into the shards' tasks.
+// addChanges adds the changes in img to the shards' tasks.
 func (a *assigner) note(img *image.Image) {
 	at := func(id image.ShardID) *task {
 		if t := a.tasks[id]; t != nil {
 			return t
 		}
-		return new(task) // another node's business
+		return new(task) // the shard has no local replica
 	}
 	for before, topic := range img.TopicChanges(a.noted) {
 		if topic == nil {
@@ -123,8 +123,8 @@ func (a *assigner) note(img *image.Image) {
 	}
 }
 
-// compare begins the task anew, with every queue that the shard has or should have. It finds what an earlier life, or an
-// earlier leader, left undone.
+// compare rebuilds the task from all queues that the shard has or should have. It finds work left unfinished before a
+// restart or by a previous leader.
 func (t *task) compare(img *image.Image, id image.ShardID) {
 	held := map[message.Queue]bool{}
 	t.open, t.gone = nil, nil
@@ -143,13 +143,14 @@ func (t *task) compare(img *image.Image, id image.ShardID) {
 	}
 }
 
-// belongs says whether an image puts a queue on a shard.
+// belongs reports whether an image assigns a queue to a shard.
 func belongs(img *image.Image, id image.ShardID, q message.Queue) bool {
 	topic, ok := img.TopicByID(image.UUID(q.Topic))
 	return ok && int(q.Number) < len(topic.Queues) && topic.Queues[q.Number].Shard == id
 }
 
-// perform does the task, if this replica leads the shard, and else strikes out what the leader has done.
+// perform executes the task if this replica leads the shard. On a follower it removes the work that the leader has
+// completed.
 func (a *assigner) perform(ctx context.Context, t *task, img *image.Image, id image.ShardID) error {
 	term, leads := t.store.Leadership()
 	if leads && term != t.term {
@@ -158,7 +159,7 @@ func (a *assigner) perform(ctx context.Context, t *task, img *image.Image, id im
 	}
 	t.open = slices.DeleteFunc(t.open, func(q message.Queue) bool {
 		_, exists := img.TopicByID(image.UUID(q.Topic))
-		return !exists // it went before it was opened
+		return !exists // deleted before it was opened
 	})
 	if len(t.open)+len(t.gone) == 0 {
 		return nil
@@ -179,10 +180,10 @@ func (a *assigner) perform(ctx context.Context, t *task, img *image.Image, id im
 	return nil
 }
 
-// batch bounds the queues that one command names.
+// batch limits the number of queues in one command.
 const batch = 10_000
 
-// assignTimeout bounds the wait for a command of a shard, which may have lost its other replicas.
+// assignTimeout limits the wait for a shard command, because the shard may have lost its quorum.
 const assignTimeout = 5 * time.Second
 
 func (a *assigner) apply(ctx context.Context, t *task, id image.ShardID) error {
@@ -209,8 +210,9 @@ func (a *assigner) apply(ctx context.Context, t *task, id image.ShardID) error {
 	return nil
 }
 
-// confirm leaves in gone what the cluster has deleted indeed. A leader may know less of the metadata than the one before, who has taken
-// records for a topic that is new to this one. While the quorum can't be asked, nothing is deleted.
+// confirm keeps in t.gone only the queues that the cluster has really deleted. A new leader may have older metadata
+// than its predecessor, which may have accepted records for a topic that the new leader does not know yet. Nothing is
+// deleted while the metadata quorum is unreachable.
 func (a *assigner) confirm(ctx context.Context, t *task, id image.ShardID) bool {
 	meta := a.shards.b.meta
 	if meta.Barrier(ctx) != nil {
@@ -234,7 +236,7 @@ func (a *assigner) reached(version uint64) {
 	}
 }
 
-// settled waits until the queues of an image, or of a newer one, are open.
+// awaitVersion waits until the queues of an image version, or of a newer one, are open.
 func (a *assigner) settled(ctx context.Context, version uint64) error {
 	for {
 		moved := a.moved.Next()

@@ -11,12 +11,12 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// TestATopicCostsNothingForTheOthers: what a node does about a new topic does not depend on how many there are.
+// The cost of a new topic does not depend on the number of existing topics.
 func TestATopicCostsNothingForTheOthers(t *testing.T) {
 	img := new(image.Image)
 	topic := func(i int) *image.Topic {
 		topic := &image.Topic{Name: fmt.Sprint("t", i), Queues: []image.Placement{{Shard: 7}}}
-		binary.BigEndian.PutUint32(topic.ID[:], uint32(i)*2654435761) // in no order
+		binary.BigEndian.PutUint32(topic.ID[:], uint32(i)*2654435761) // pseudo-random order
 		return topic
 	}
 	const many, some = 10_000, 100

@@ -17,40 +17,41 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// A backup is a copy of every log. Any node gives it: it asks others for the shards of which it has no replica.
+// A backup is a copy of every log. Any node can serve it, and forwards requests for shards without a local replica.
 //
-// Each copy has what was committed in its log before it was made. The metadata come last: they know every topic whose records a shard
-// has, and have handed out every producer id that one knows. What does not fit together, because shards are copied at different moments,
-// are committed offsets beyond the end of a queue in another shard; see broker/restored.go.
+// Each copy contains the entries committed before it was made. The metadata log is copied last, so it contains every
+// topic and producer id that a shard refers to. Shards are copied at different times, so a committed offset may lie
+// beyond the end of a queue in another shard; see broker/restored.go.
 
-// Backup is what a node offers.
+// Backup describes the log copies that a node offers.
 type Backup struct {
 	Cluster string      `json:"cluster"`
-	Version string      `json:"version"` // of the node
-	Logs    []BackupLog `json:"logs"`    // the metadata last
+	Version string      `json:"version"` // the node's version
+	Logs    []BackupLog `json:"logs"`    // the metadata log is last
 }
 
 // BackupLog is the copy of one log.
 type BackupLog struct {
-	Log  string `json:"log"`  // its directory in a data directory
-	Name string `json:"name"` // of the shard
-	// Node has the replica. It is nil if that node, or the one that forwards the request, is of an earlier release.
+	Log  string `json:"log"`  // path relative to the data directory
+	Name string `json:"name"` // shard name
+	// Node is the node that holds the replica. It is nil if that node, or the forwarding node, runs a build before
+	// 0.1.0.
 	Node *int32 `json:"node,omitempty"`
 	raftlog.Copy
 }
 
-// backupRequest is what a node asks another one, or a client asks any.
+// backupRequest is a backup request from a client or from another node.
 type backupRequest struct {
 	Log    string `json:"log"`
-	Copy   string `json:"copy,omitempty"` // "": make one
-	File   string `json:"file,omitempty"` // "": end the copy
+	Copy   string `json:"copy,omitempty"` // "": create a copy
+	File   string `json:"file,omitempty"` // "": release the copy
 	Offset int64  `json:"offset,omitempty"`
-	Bytes  int    `json:"bytes,omitempty"` // 0: the file has failed verification
+	Bytes  int    `json:"bytes,omitempty"` // 0: the file failed verification
 }
 
 func (r *backupRequest) ends() bool { return r.Copy != "" && r.File == "" }
 
-// copied is a log of which copies can be made.
+// copySource is a log that can be copied.
 type copied interface {
 	Copy(ctx context.Context) (*raftlog.Copy, error)
 	ReadCopy(id, file string, off int64, buf []byte) (int, error)
@@ -58,7 +59,7 @@ type copied interface {
 	EndCopy(id string)
 }
 
-// OfferBackup makes copies of all logs and says as JSON what they consist of.
+// OfferBackup creates copies of all logs and returns their description as JSON.
 func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
 	backup := Backup{Cluster: b.ClusterID(), Version: b.opts.Version}
 	for {
@@ -79,7 +80,7 @@ func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
 			backup.Logs = append(backup.Logs, last)
 			return json.Marshal(backup)
 		}
-		b.meta.EndCopy(metadata.ID) // a shard was made meanwhile
+		b.meta.EndCopy(metadata.ID) // a shard was created in the meantime
 	}
 }
 
@@ -92,7 +93,7 @@ func (b *Broker) endCopies(ctx context.Context, logs []BackupLog) {
 	}
 }
 
-// copyShards makes copies, at the same time, of the shards that have none yet.
+// copyShards concurrently copies the shards that are not in done.
 func (b *Broker) copyShards(ctx context.Context, done []BackupLog) (copies []BackupLog, err error) {
 	var errs []error
 	var mu sync.Mutex
@@ -122,16 +123,16 @@ func (b *Broker) copyShards(ctx context.Context, done []BackupLog) (copies []Bac
 
 func shardLog(id image.ShardID) string { return kraft.ShardsDir + "/" + strconv.Itoa(int(id)) }
 
-// ReadBackup reads a part of a copy's file, which ends where the answer is shorter than was asked for. Without a file it ends the copy.
-// With 0 bytes it reports that the file has failed verification, which starts the replica's own check and repair.
+// ReadBackup reads part of a file of a copy; a short response marks the end of the file. An empty file name releases
+// the copy. A length of 0 reports that the file failed verification, which starts the replica's own check and repair.
 func (b *Broker) ReadBackup(ctx context.Context, log, id, file string, off int64, bytes int) ([]byte, error) {
 	if id == "" {
-		return nil, errors.New("the request names no copy")
+		return nil, errors.New("backup request has no copy id")
 	}
 	return b.backup(ctx, &backupRequest{Log: log, Copy: id, File: file, Offset: off, Bytes: bytes})
 }
 
-// backup answers for a log of this node, or has a node answer that has a replica.
+// backup handles a request for a local log, or forwards it to a node that has a replica.
 func (b *Broker) backup(ctx context.Context, r *backupRequest) ([]byte, error) {
 	if r.Log == kraft.MetadataDir {
 		return b.answerBackup(ctx, b.meta, r)
@@ -139,9 +140,10 @@ func (b *Broker) backup(ctx context.Context, r *backupRequest) ([]byte, error) {
 	number, err := strconv.ParseInt(strings.TrimPrefix(r.Log, kraft.ShardsDir+"/"), 10, 32)
 	shard, known := b.meta.Image().Shard(image.ShardID(number))
 	if err != nil || !known {
-		return nil, fmt.Errorf("there is no log %q", r.Log)
+		return nil, fmt.Errorf("unknown log %q", r.Log)
 	}
-	// A replica that cannot make a copy leaves that to the others. A copy is where it was made: the others don't know it.
+	// If a replica cannot create a copy, the next one is tried. An existing copy is known only to the replica that
+	// created it.
 	var failed error
 	if store, here := b.shards.store(shard.ID); here {
 		answer, err := b.answerBackup(ctx, store.Log(), r)
@@ -168,12 +170,12 @@ func (b *Broker) backup(ctx context.Context, r *backupRequest) ([]byte, error) {
 		}
 	}
 	if r.ends() {
-		return nil, nil // every replica was told to end it
+		return nil, nil // the release was sent to every replica
 	}
-	return nil, cmp.Or(failed, errors.New("no node has a replica"))
+	return nil, cmp.Or(failed, errors.New("no replica available"))
 }
 
-// answerBackup serves other nodes.
+// handleBackup serves backup requests from other nodes.
 func (p *peers) answerBackup(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	r := &backupRequest{}
 	if err := json.Unmarshal(body, r); err != nil {
@@ -181,11 +183,11 @@ func (p *peers) answerBackup(ctx context.Context, _ peer.Identity, body []byte) 
 	}
 	number, err := strconv.ParseInt(strings.TrimPrefix(r.Log, kraft.ShardsDir+"/"), 10, 32)
 	if err != nil || p.b.shards == nil {
-		return nil, fmt.Errorf("there is no log %q here", r.Log)
+		return nil, fmt.Errorf("log %q not found on this node", r.Log)
 	}
 	store, here := p.b.shards.store(image.ShardID(number))
 	if !here {
-		return nil, fmt.Errorf("there is no log %q here", r.Log)
+		return nil, fmt.Errorf("log %q not found on this node", r.Log)
 	}
 	return p.b.answerBackup(ctx, store.Log(), r)
 }
@@ -207,7 +209,7 @@ func (b *Broker) answerBackup(ctx context.Context, log copied, r *backupRequest)
 	case r.Bytes == 0:
 		return nil, log.SuspectCopy(r.Copy, r.File)
 	case r.Bytes < 0 || r.Bytes > maxFilePart:
-		return nil, fmt.Errorf("%d bytes of a file, it must be 1 to %d", r.Bytes, maxFilePart)
+		return nil, fmt.Errorf("invalid read size %d: must be 1 to %d bytes", r.Bytes, maxFilePart)
 	}
 	buf := make([]byte, r.Bytes)
 	n, err := log.ReadCopy(r.Copy, r.File, r.Offset, buf)

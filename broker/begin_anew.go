@@ -8,10 +8,11 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// beginAnew is the advice for a node whose data directory its cluster does without.
+// emptyDirAdvice is the advice for a node whose data directory the cluster does not accept.
 const beginAnew = "start it with an empty data directory"
 
-// withCommand adds the command to a sentence with that advice. Another node may have said it, which does not know the directory.
+// withCommand appends the shell command to a message that contains emptyDirAdvice. The message may come from another
+// node, which does not know the directory.
 func (b *Broker) withCommand(sentence string) string {
 	if !strings.Contains(sentence, beginAnew) {
 		return sentence
@@ -20,10 +21,11 @@ func (b *Broker) withCommand(sentence string) string {
 	return fmt.Sprintf("%s (mv %s %s.old)", sentence, dir, dir)
 }
 
-// oldDirectory says what to do about a metadata log that lacks what it had acknowledged. Replicas of shards see to it by themselves.
+// explainStaleDirectory adds advice to the error of a metadata log that has lost acknowledged entries. Shard replicas
+// recover from this automatically.
 func (b *Broker) oldDirectory(err error) error {
 	if !errors.Is(err, raftlog.ErrUnclean) {
 		return err
 	}
-	return fmt.Errorf("metadata log: %w; while the other nodes run, %s: it gets copies of what they have", raftlog.ErrUnclean, b.withCommand(beginAnew))
+	return fmt.Errorf("metadata log: %w; while the other nodes are running, %s: it will replicate their data", raftlog.ErrUnclean, b.withCommand(beginAnew))
 }

@@ -4,11 +4,12 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// showToBoards shows the times of requests once more, by the names and in the units of Kafka's and of RocketMQ's boards.
+// registerDashboardMetrics exports request latencies again under the names and units that Kafka and RocketMQ dashboards
+// use.
 func showToBoards(b *Broker) {
 	if f, ok := b.metrics.HistogramsNamed("duolog_kafka_request_seconds"); ok {
 		b.metrics.Mirrored(f, metrics.Mirror{
-			Name: "kafka_network_requestmetrics_totaltimems", Help: "Time that Kafka requests took in the last minutes, waits included.",
+			Name: "kafka_network_requestmetrics_totaltimems", Help: "Total time of Kafka requests over the last few minutes, including wait time.",
 			Label: "request", Spell: kafkaRequest, Scale: 1000, Quantiles: []float64{.5, .75, .95, .99, .999},
 		})
 	}
@@ -18,13 +19,14 @@ func showToBoards(b *Broker) {
 			node = node.Labeled(rocketLabels()[i], value)
 		}
 		node.Labeled("protocol_type", "remoting").Mirrored(f, metrics.Mirror{
-			Name: "rocketmq_rpc_latency_milliseconds", Help: "Time that RocketMQ requests took, waits included.",
+			Name: "rocketmq_rpc_latency_milliseconds", Help: "Total time of RocketMQ requests, including wait time.",
 			Label: "request_code", Spell: metrics.Lower, Scale: 1000,
 		})
 	}
 }
 
-// kafkaRequest is what Kafka's metrics call a request: they tell consumers' fetches from followers', of which there are none.
+// kafkaRequest returns the request label used by Kafka's metrics. Kafka distinguishes consumer fetches from follower
+// fetches; duolog has only the former.
 func kafkaRequest(api string) string {
 	if api == "Fetch" {
 		return "FetchConsumer"

@@ -20,16 +20,19 @@ import (
 	"github.com/duolog/duolog/protocol/peer"
 )
 
-// How nodes find each other by controller.quorum.bootstrap.servers, which has their addresses and not their ids.
+// Node discovery through controller.quorum.bootstrap.servers, which lists addresses but no node ids.
 //
-// A node asks at each address who is there. If one of them belongs to a cluster, it joins that. A new cluster needs an answer from every
-// address, each from another node, and then comes into being as with controller.quorum.voters: see kraft/found.go.
+// A node queries the identity at each address. If any of these nodes belongs to a cluster, it joins that cluster.
+// Bootstrapping a new cluster requires a response from a distinct node at every address, and then proceeds as with
+// controller.quorum.voters: see package kraft.
 //
-// One address that leads to this node makes it a cluster of one. That would be a second cluster where the address is a name that several
-// nodes share, as a headless service of Kubernetes is, or where this node has lost its disk and others wait for it. So the name must be this
-// node's own, and nobody may have called from a cluster for a while.
+// A single address that resolves to this node creates a single-node cluster. That would wrongly create a second cluster
+// if several nodes share the name, as with a Kubernetes headless service, or if this node has lost its disk and its
+// cluster is waiting for it. So the name must be this node's own, and no member of a cluster may have connected during
+// a grace period.
 
-// addressesField are the addresses of the nodes that found a cluster, as Kafka's controller.quorum.bootstrap.servers has them.
+// addressesField holds the addresses of a cluster's initial nodes, in the format of Kafka's
+// controller.quorum.bootstrap.servers.
 type addressesField struct{}
 
 func (addressesField) kind() controller.ConfigType { return controller.TypeList }
@@ -39,7 +42,7 @@ func (addressesField) set(o *Options, text string) error {
 	o.Bootstrap = nil
 	for _, item := range split(text) {
 		if strings.Contains(item, "@") {
-			return fmt.Errorf("%q has an id; with ids the setting is called controller.quorum.voters", item)
+			return fmt.Errorf("%q contains a node id; use controller.quorum.voters for addresses with ids", item)
 		}
 		host, port, err := hostport.Split(item)
 		if _, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || host == "" || !isHost(host) {
@@ -52,7 +55,7 @@ func (addressesField) set(o *Options, text string) error {
 	return nil
 }
 
-// discovery is how a node that belongs to no cluster yet looks for one; nil where its voters are known.
+// discovery returns the function with which a new node discovers its cluster, or nil if the voters are configured.
 func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 	never := func(format string, args ...any) func(context.Context) (kraft.Discovery, error) {
 		return func(context.Context) (kraft.Discovery, error) { return kraft.Discovery{}, fmt.Errorf(format, args...) }
@@ -61,8 +64,7 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 	if len(o.Voters) > 0 {
 		for _, address := range o.Bootstrap {
 			if !slices.ContainsFunc(o.Voters, func(v Voter) bool { return strings.EqualFold(v.Address, address) }) {
-				return never("controller.quorum.bootstrap.servers names %s, which controller.quorum.voters does not: "+
-					"give one of the two, or the same addresses in both", address)
+				return never("controller.quorum.bootstrap.servers lists %s, but controller.quorum.voters does not: set only one of them, or use the same addresses in both", address)
 			}
 		}
 		return nil
@@ -71,19 +73,19 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 	case len(o.Bootstrap) == 0:
 		return nil
 	case b.peers == nil:
-		return never("controller.quorum.bootstrap.servers names nodes, and no listener speaks %s, by which nodes reach each other (listeners)", Controller)
+		return never("controller.quorum.bootstrap.servers is set, but listeners has no %s listener for connections between nodes", Controller)
 	}
 	return b.peers.discover
 }
 
-// found is who answered at an address.
+// probeResult is the identity of the node at an address.
 type found struct {
 	address string
 	peer.Identity
 	err error
 }
 
-// look asks at all addresses who is there, and notes where nodes are.
+// probe queries the identity at every bootstrap address and records each node's address.
 func (p *peers) look(ctx context.Context) []found {
 	all := make([]found, len(p.b.opts.Bootstrap))
 	var asking sync.WaitGroup
@@ -106,10 +108,11 @@ func (p *peers) look(ctx context.Context) []found {
 	return all
 }
 
-// lonely is how long a node that is to found a cluster of one listens for nodes of a cluster that miss it: they try twice a second.
+// singleNodeGrace is how long a node waits for connections from an existing cluster before it bootstraps a single-node
+// cluster. Peers reconnect twice a second.
 const lonely = 1500 * time.Millisecond
 
-// discover looks for a cluster, or for those who found one with this node.
+// discover looks for an existing cluster, or for the nodes with which to bootstrap one.
 func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 	self := p.mesh.Identity()
 	var missing []string
@@ -118,20 +121,20 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 		other, twice := at[f.Node]
 		switch {
 		case f.err != nil:
-			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", f.address, f.err))
+			missing = append(missing, fmt.Sprintf("%s does not respond (%v)", f.address, f.err))
 			continue
 		case f.Node == self.Node && f.Directory != self.Directory:
-			return d, fmt.Errorf("the node at %s is node %d, too: give each node a node.id of its own", f.address, f.Node)
+			return d, fmt.Errorf("the node at %s is also node %d: give each node a unique node.id", f.address, f.Node)
 		case twice && f.Directory != other.Directory:
-			return d, fmt.Errorf("the nodes at %s and %s are both node %d: give each a node.id of its own", other.address, f.address, f.Node)
+			return d, fmt.Errorf("the nodes at %s and %s are both node %d: give each node a unique node.id", other.address, f.address, f.Node)
 		case twice:
-			missing = append(missing, fmt.Sprintf("%s and %s lead to the same node, %d: name each node once", other.address, f.address, f.Node))
+			missing = append(missing, fmt.Sprintf("%s and %s both resolve to node %d: list each node once", other.address, f.address, f.Node))
 		}
 		at[f.Node] = f
 		d.Nodes = append(d.Nodes, image.NodeID(f.Node))
 	}
 	if _, listed := at[self.Node]; listed && p.b.opts.Role == image.BrokerRole {
-		missing = append(missing, fmt.Sprintf("process.roles of node %d is broker, and a broker does not vote: name controllers alone", self.Node))
+		missing = append(missing, fmt.Sprintf("node %d has process.roles=broker and cannot vote: list only controllers", self.Node))
 	} else if listed && len(p.b.opts.Bootstrap) == 1 {
 		missing = append(missing, p.company()...)
 	}
@@ -139,7 +142,8 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 	return d, nil
 }
 
-// company says why this node may not be alone, although its one address leads to itself.
+// singleNodeBlockers returns the reasons not to bootstrap a single-node cluster although the only bootstrap address
+// resolves to this node.
 func (p *peers) company() []string {
 	p.mu.RLock()
 	caller := p.caller
@@ -147,19 +151,17 @@ func (p *peers) company() []string {
 	address := p.b.opts.Bootstrap[0]
 	switch {
 	case caller.Cluster != "":
-		return []string{fmt.Sprintf("node %d of cluster %s looks for node %d here: name that node's address in controller.quorum.bootstrap.servers, "+
-			"so that this one comes back to its cluster", caller.Node, caller.Cluster, p.b.opts.NodeID)}
+		return []string{fmt.Sprintf("node %d of cluster %s expects node %d at this address: add that node's address to controller.quorum.bootstrap.servers so that this node rejoins its cluster", caller.Node, caller.Cluster, p.b.opts.NodeID)}
 	case !p.b.opts.isOwnAddress(address):
-		return []string{fmt.Sprintf("%s leads to this node, and may lead to others: name each node by an address of its own, or say "+
-			"controller.quorum.voters=%d@%s for a cluster of this node alone", address, p.b.opts.NodeID, address)}
+		return []string{fmt.Sprintf("%s resolves to this node but may also resolve to others: list each node by its own address, or set controller.quorum.voters=%d@%s for a single-node cluster", address, p.b.opts.NodeID, address)}
 	case time.Since(p.began) < lonely:
-		return []string{"this node listens whether a cluster misses it"}
+		return []string{"waiting for connections from an existing cluster"}
 	}
 	return nil
 }
 
-// isOwnAddress says whether an address that leads to this node can lead to no other: it is one of this machine, its name, or a name that the
-// settings give this node.
+// isOwnAddress reports whether an address that resolves to this node cannot resolve to another: it is a local IP
+// address, the machine's host name, or a host name from this node's settings.
 func (o *Options) isOwnAddress(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -186,10 +188,12 @@ func (o *Options) isOwnAddress(address string) bool {
 	}))
 }
 
-// compareInterval is the time between two looks for nodes of other clusters, until each has answered once.
+// compareInterval is the interval between checks for nodes of other clusters. The checks stop when every address has
+// responded once.
 const compareInterval = 10 * time.Second
 
-// compare warns of nodes in controller.quorum.bootstrap.servers that belong to another cluster. They can't become one any more.
+// checkClusterIDs warns about nodes in controller.quorum.bootstrap.servers that belong to another cluster. Clusters
+// cannot be merged.
 func (p *peers) compare(ctx context.Context) {
 	answered := map[string]bool{}
 	p.warnOfOthers(ctx, answered)
@@ -201,7 +205,7 @@ func (p *peers) compare(ctx context.Context) {
 	}
 }
 
-// warnOfOthers asks at all addresses, and notes those that have answered for a cluster.
+// warnOtherClusters probes all addresses, and records those that responded with a cluster id.
 func (p *peers) warnOfOthers(ctx context.Context, answered map[string]bool) {
 	for _, f := range p.look(ctx) {
 		if f.err != nil || answered[f.address] || f.Cluster == "" {
@@ -209,20 +213,19 @@ func (p *peers) warnOfOthers(ctx context.Context, answered map[string]bool) {
 		}
 		answered[f.address] = true
 		if own := p.b.ClusterID(); f.Cluster != own {
-			p.b.log.Warn("controller.quorum.bootstrap.servers names a node of another cluster, with data of its own; to bring them together, "+
-				"start one of them with an empty data directory", "address", f.address, "node", f.Node, "its_cluster", f.Cluster, "this_cluster", own)
+			p.b.log.Warn("controller.quorum.bootstrap.servers lists a node of another cluster; to form one cluster, restart one of the nodes with an empty data directory", "address", f.address, "node", f.Node, "its_cluster", f.Cluster, "this_cluster", own)
 		}
 	}
 }
 
-// lookInterval is the least time between two looks for nodes that have no connection, and lookTime how long one may take.
+// probeInterval is the minimum interval between probes for disconnected nodes, and probeTimeout limits one probe.
 const (
 	lookInterval = 10 * time.Second
 	lookTime     = 500 * time.Millisecond
 )
 
-// place is the address of controller.quorum.bootstrap.servers at which a node is. It holds when a whole cluster comes back at other addresses
-// than it was registered with.
+// bootstrapAddress returns a node's address in controller.quorum.bootstrap.servers. This address is still valid when a
+// whole cluster restarts at addresses other than the registered ones.
 func (p *peers) place(node int32) (address string, known bool) {
 	p.mu.Lock()
 	again := len(p.b.opts.Bootstrap) > 0 && time.Since(p.looked) > lookInterval

@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// byAddress gives nodes the addresses of each other in place of ids.
+// byAddress configures nodes with each other's addresses instead of ids.
 func byAddress(all []Options, indexes ...int) {
 	var addresses []string
 	for _, i := range indexes {
@@ -33,8 +33,8 @@ func withoutVoters(all []Options) {
 	}
 }
 
-// TestNodesThatKnowAddresses found one cluster of all, whatever the order of their list; another node joins it by one address, and so does
-// a node that has lost its disk.
+// Nodes bootstrap one cluster regardless of list order. A new node joins through a single address, and so does a node
+// that has lost its disk.
 func TestNodesThatKnowAddresses(t *testing.T) {
 	all := someNodes(t, 4)
 	byAddress(all, 2, 0, 1)
@@ -56,7 +56,7 @@ func TestNodesThatKnowAddresses(t *testing.T) {
 	}
 }
 
-// TestANodeThatItsClusterMisses is not alone, although its list says so.
+// A node that an existing cluster expects does not bootstrap its own, even if it lists only itself.
 func TestANodeThatItsClusterMisses(t *testing.T) {
 	all := someNodes(t, 2)
 	byAddress(all, 0)
@@ -71,7 +71,8 @@ func TestANodeThatItsClusterMisses(t *testing.T) {
 	awaitSentence(t, all[0], "node 2 of cluster "+second.ClusterID()+" looks for node 1 here")
 }
 
-// TestClustersThatShouldBeOne: nodes that were clusters of their own before they were told of each other go on, and say so.
+// Nodes that formed separate clusters before they were configured with each other's addresses keep running and log a
+// warning.
 func TestClustersThatShouldBeOne(t *testing.T) {
 	all := someNodes(t, 2)
 	for i := range all {
@@ -94,7 +95,7 @@ func TestClustersThatShouldBeOne(t *testing.T) {
 	}
 }
 
-// awaitSentence opens a node that has to wait, until its log says why.
+// awaitLogMessage opens a node that cannot finish starting, and waits until it logs the reason.
 func awaitSentence(t *testing.T, o Options, sentence string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(patience(t))
@@ -124,7 +125,7 @@ func awaitSentence(t *testing.T, o Options, sentence string) {
 	}
 }
 
-// TestWhyAddressesFoundNoCluster: one sentence says what is missing, and nothing is founded.
+// A message explains what blocks the bootstrap, and no cluster is created.
 func TestWhyAddressesFoundNoCluster(t *testing.T) {
 	all := someNodes(t, 2)
 	byAddress(all, 0, 1)
@@ -162,14 +163,14 @@ func TestWhyAddressesFoundNoCluster(t *testing.T) {
 	fails("the node at "+other+" is node 1, too", func(o *Options) { o.Voters = nil })
 }
 
-// TestBothListsOfNodes: where they say the same, ids count, and a node is alone at once.
+// If both lists agree, the voter ids apply and a single node starts immediately.
 func TestBothListsOfNodes(t *testing.T) {
 	all := someNodes(t, 1)
 	byAddress(all, 0)
 	open(t, all[0])
 }
 
-// TestNamesThatAreANodesOwn: an address founds a cluster of one where it can lead to no other node.
+// An address bootstraps a single-node cluster only if it cannot resolve to another node.
 func TestNamesThatAreANodesOwn(t *testing.T) {
 	o := Options{Listeners: []Listener{{Host: "10.9.8.7"}, {AdvertisedHost: "Broker.example"}, {AdvertisedHost: "duolog-0.duolog.shop.svc"}}}
 	var owned []string

@@ -27,7 +27,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// lockFile is the file in the data directory that a running node holds.
+// lockFile is the file in the data directory that a running node locks.
 const lockFile = "lock"
 
 // Broker is one running node. Its methods may be called from any goroutine.
@@ -40,35 +40,35 @@ type Broker struct {
 	integrity  *raftlog.Integrity
 	scrubber   *scrubber
 	settings   *settings
-	authorizer *authorizer.Authorizer // of clients
-	quotas     quota.Limits           // the same
+	authorizer *authorizer.Authorizer // authorizes clients
+	quotas     quota.Limits           // client quotas
 	tokens     sync.Map               // Tokens → *tokens.Checker
 
-	failedLogins loglimit.Limit // by HTTP
-	hashing      sync.Mutex     // held while such a password is checked, so that guessing takes one processor at most
+	failedLogins loglimit.Limit // limits log lines about failed HTTP authentication
+	hashing      sync.Mutex     // held while an HTTP password is verified, so that brute-force attempts use at most one CPU
 
 	lock      io.Closer
 	listeners []*boundListener
 	http      *httpServer
 	api       *API // nil without Options.Web
 	meta      *kraft.Node
-	tls       *peer.TLS // of connections between nodes; nil: they are not secured
-	peers     *peers    // nil where no other node can reach this one
+	tls       *peer.TLS // for connections between nodes; nil: plaintext
+	peers     *peers    // nil without a controller listener
 	shards    *shards
 	fronts    *fronts
 
-	metadata current[kraft.Node] // meta, for other nodes' requests, which come before it is there
-	serving  current[fronts]     // fronts, likewise
+	metadata current[kraft.Node] // meta, for peer requests, which can arrive before it is open
+	serving  current[fronts]     // fronts, for the same reason
 
-	mu             sync.Mutex // guards the rest of this part
+	mu             sync.Mutex // guards the following three fields
 	shardListeners []*boundListener
-	givenUp        map[int]bool // ports that are not to be taken for old clients again
-	unknown        bool         // the metadata has not heard of all ports yet
+	givenUp        map[int]bool // shard ports for old clients that must not be bound again
+	unknown        bool         // some ports are not registered in the metadata yet
 	accepting      bool
 
-	shardPorts current[map[string]image.ShardID] // by the name of a RocketMQ listener
+	shardPorts current[map[string]image.ShardID] // by RocketMQ listener name
 
-	ctx     context.Context // ends when Close begins to stop what runs
+	ctx     context.Context // cancelled when Close stops the background goroutines
 	stop    context.CancelFunc
 	running sync.WaitGroup // goroutines of this package
 
@@ -80,8 +80,8 @@ type Broker struct {
 	closeErr error
 }
 
-// Open starts a node. It returns when clients are served, or with one sentence that says why they are not. If the disk
-// is too full to start on, it waits for space until ctx ends.
+// Open starts a node. It returns when the node serves clients, or with an error that explains why it cannot. If the
+// disk is too full to start, it waits for space until ctx is done.
 func Open(ctx context.Context, o Options) (*Broker, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
@@ -93,7 +93,7 @@ func Open(ctx context.Context, o Options) (*Broker, error) {
 		if !errors.Is(err, vfs.ErrNoSpace) || ctx.Err() != nil {
 			return b, err
 		}
-		o.Logger.Error("the node cannot start until there is free disk space", "retry_in", pause, "err", err)
+		o.Logger.Error("cannot start: waiting for free disk space", "retry_in", pause, "err", err)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -108,16 +108,16 @@ func openOnce(ctx context.Context, o Options) (*Broker, error) {
 	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
 	b.settings = newSettings(b)
 	b.authorizer = newAuthorizer(b)
-	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Requests and connections whose clients had to wait, by the quota.", "quota")
+	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Throttled requests and connections, by quota.", "quota")
 	b.ctx, b.stop = context.WithCancel(context.Background())
-	b.metrics.Info("duolog_build_info", "What runs.", map[string]string{"version": o.Version})
+	b.metrics.Info("duolog_build_info", "Build information.", map[string]string{"version": o.Version})
 	if err := b.openUnlessFailed(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
 	return b, nil
 }
 
-// openUnlessFailed ends the start when a log fails meanwhile: its steps may wait for what that log will never tell.
+// openUnlessFailed aborts startup if a log fails, because a startup step might wait for that log forever.
 func (b *Broker) openUnlessFailed(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -135,7 +135,7 @@ func (b *Broker) openUnlessFailed(ctx context.Context) error {
 	return err
 }
 
-// open does the steps of a start in order. Close undoes those that were done.
+// open runs the startup steps in order. Close undoes the completed ones.
 func (b *Broker) open(ctx context.Context) error {
 	if err := b.lockDirectory(); err != nil {
 		return err
@@ -163,7 +163,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.run(b.disk.watch)
 
 	if _, any := b.certificateEnds(); any {
-		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds", "When the first of the certificates ends that this node shows other nodes and clients.",
+		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds", "Earliest expiry time of the certificates that this node presents to peers and clients.",
 			func() float64 {
 				ends, _ := b.certificateEnds()
 				return float64(ends.Unix())
@@ -184,7 +184,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.meta = meta
 	b.metadata.Store(meta)
 	showStatus(b.metrics, "metadata", meta.Status)
-	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if the metadata quorum has a leader that this node reaches.", func() float64 {
+	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if this node can reach the leader of the metadata quorum.", func() float64 {
 		if meta.InTouch() {
 			return 1
 		}
@@ -256,13 +256,13 @@ func (b *Broker) open(ctx context.Context) error {
 	return nil
 }
 
-// serves says that the node has clients, and replicas of shards.
+// isBroker reports whether the node serves clients and hosts shard replicas.
 func (b *Broker) serves() bool { return b.opts.Role != image.ControllerRole }
 
-// awaitShards waits for the first shards of a cluster that was founded by controllers.
+// awaitShards waits for the first shards of a cluster that dedicated controllers bootstrapped.
 func (b *Broker) awaitShards(ctx context.Context) error {
 	for b.serves() && !b.meta.HasShards() {
-		b.health.say("waiting for other brokers, to share the cluster's first shards with them")
+		b.health.say("waiting for other brokers before creating the first shards")
 		select {
 		case <-b.meta.Changed(b.meta.Image().Version()):
 		case <-ctx.Done():
@@ -272,7 +272,7 @@ func (b *Broker) awaitShards(ctx context.Context) error {
 	return nil
 }
 
-// quorum says how this node takes part in the metadata quorum.
+// quorum returns this node's configuration for the metadata quorum.
 func (b *Broker) quorum() kraft.Config {
 	c := kraft.Config{
 		FS: b.opts.FS, Dir: b.opts.DataDir, NodeID: image.NodeID(b.opts.NodeID), Rack: b.opts.Rack, Role: b.opts.Role,
@@ -296,11 +296,11 @@ func (b *Broker) quorum() kraft.Config {
 	return c
 }
 
-// lockDirectory makes the data directory if it is missing, and takes its lock.
+// lockDirectory creates the data directory if necessary and locks it.
 func (b *Broker) lockDirectory() error {
 	dir := b.opts.DataDir
 	if err := b.opts.FS.MkdirAll(dir); err != nil {
-		return fmt.Errorf("data directory %s can't be made by user %d: %w%s", dir, os.Getuid(), err, giveRights(dir, err))
+		return fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err, giveRights(dir, err))
 	}
 	note := fmt.Sprintf("pid %d since %s", os.Getpid(), time.Now().Format("2006-01-02 15:04:05"))
 	lock, err := b.opts.FS.Lock(path.Join(dir, lockFile), note)
@@ -308,53 +308,54 @@ func (b *Broker) lockDirectory() error {
 		return fmt.Errorf("data directory %s is in use: %w", dir, err)
 	}
 	if err != nil {
-		return fmt.Errorf("data directory %s can't be written by user %d: %w%s", dir, os.Getuid(), err, giveRights(dir, err))
+		return fmt.Errorf("cannot write to data directory %s as user %d: %w%s", dir, os.Getuid(), err, giveRights(dir, err))
 	}
 	b.lock = lock
 	return nil
 }
 
-// giveRights says what to do about a data directory that the node's user may not write, as volumes are that a container engine has made.
+// permissionHint returns advice for a data directory that the node's user cannot write, which is common for volumes
+// created by a container engine.
 func giveRights(dir string, err error) string {
 	if !errors.Is(err, fs.ErrPermission) {
 		return ""
 	}
-	return fmt.Sprintf("; make it and give it to that user (chown %d %s; of a volume or folder that is mounted there, do so on the machine that has it), "+
-		"or name another one (data.dir)", os.Getuid(), dir)
+	return fmt.Sprintf("; create it and make that user its owner (chown %d %s; for a mounted volume or directory, run this on the host), or set data.dir to another directory", os.Getuid(), dir)
 }
 
-// run starts a goroutine that ends when Close begins.
+// run starts a goroutine that Close cancels and waits for.
 func (b *Broker) run(f func(ctx context.Context)) {
 	b.running.Go(func() { f(b.ctx) })
 }
 
-// failWith lets the node fail when a log has stopped by itself.
+// failWith fails the node when a log stops unexpectedly.
 func (b *Broker) failWith(stopped <-chan struct{}, what string, why func() error) {
 	b.run(func(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-stopped:
 			if err := why(); err != nil && ctx.Err() == nil {
-				b.fail(fmt.Errorf("%s has stopped: %w", what, err))
+				b.fail(fmt.Errorf("%s stopped: %w", what, err))
 			}
 		}
 	})
 }
 
-// fail records the first reason why the node cannot go on.
+// fail records the node's first fatal error.
 func (b *Broker) fail(err error) {
 	b.failure.Do(func() {
 		b.err = err
 		b.health.fail(err)
-		b.log.Error("the node has failed", "err", err)
+		b.log.Error("node failed", "err", err)
 		close(b.failed)
 	})
 }
 
-// Failed is closed when the node cannot go on, for instance after a failed write. Err tells why. Close it then.
+// Failed is closed after a fatal error, such as a failed write. Err returns the error. The caller should then call
+// Close.
 func (b *Broker) Failed() <-chan struct{} { return b.failed }
 
-// Err is why Failed was closed; nil before.
+// Err returns the fatal error, or nil until Failed is closed.
 func (b *Broker) Err() error {
 	select {
 	case <-b.failed:
@@ -366,17 +367,17 @@ func (b *Broker) Err() error {
 
 func (b *Broker) id() image.NodeID { return image.NodeID(b.opts.NodeID) }
 
-// NodeID is the node's number in its cluster.
+// NodeID returns the node's id.
 func (b *Broker) NodeID() int32 { return b.opts.NodeID }
 
-// ClusterID is the cluster's id, made at the first start.
+// ClusterID returns the cluster id, which is generated at the first start.
 func (b *Broker) ClusterID() string { return b.meta.Image().ClusterID() }
 
-// DataDir is where everything is kept.
+// DataDir returns the data directory.
 func (b *Broker) DataDir() string { return b.opts.DataDir }
 
-// Close stops the node: clients are no longer led here, what they have asked is answered, the logs are closed, the
-// directory is given up. It can be called after a failure and more than once.
+// Close stops the node: it stops advertising itself to clients, completes in-flight requests, closes the logs and
+// unlocks the data directory. It can be called after a failure and more than once.
 func (b *Broker) Close() error {
 	b.closing.Do(func() { b.closeErr = b.close() })
 	return b.closeErr
@@ -426,7 +427,7 @@ func (b *Broker) close() error {
 	return errors.Join(errs...)
 }
 
-// hideShare is the part of a stop's time that is for the metadata quorum, which may have stopped before: a fifth.
+// hideShare limits fencing to a fifth of the drain timeout, because the metadata quorum may already have stopped.
 const hideShare = 5
 
 // current is a value behind a pointer that readers load without a lock.

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.TestMain(m) }
 
-// testOptions are a node on any free ports with its files in fs.
+// testOptions returns the options of a node on free ports with its files in fs.
 func testOptions(fs vfs.FS) Options {
 	o := Options{
 		FS: fs, DataDir: "data", SegmentBytes: 12 << 20, Logger: slog.New(slog.DiscardHandler),
@@ -36,12 +36,12 @@ func open(t *testing.T, o Options) *Broker {
 	t.Helper()
 	b, err := Open(patience(t), o)
 	must.OK(t, err)
-	t.Cleanup(func() { _ = b.Close() }) // tests that care close it themselves
+	t.Cleanup(func() { _ = b.Close() }) // tests that check the error call Close themselves
 	return b
 }
 
 func patience(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute) // ends what hangs; a busy machine is slow
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute) // stops hung tests; generous for busy machines
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -65,8 +65,8 @@ func ensure(t *testing.T, b *Broker, name string, queues int32) *image.Topic {
 	return topic
 }
 
-// TestQueuesFollowTheMetadata: a topic's queues take appends as soon as the change of the topic has been answered, also
-// when it grows, and after a restart; those of a deleted topic are gone.
+// A topic's queues accept appends as soon as its creation or expansion returns, and after a restart. The queues of a
+// deleted topic are removed.
 func TestQueuesFollowTheMetadata(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, testOptions(fs))
@@ -112,13 +112,13 @@ func TestQueuesFollowTheMetadata(t *testing.T) {
 	}
 }
 
-// TestAShardThatFellBehind: what a crash left undone between the metadata and a shard is done at the next start.
+// Startup completes the queue changes that a crash left unapplied to a shard.
 func TestAShardThatFellBehind(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, testOptions(fs))
 	gone, kept := ensure(t, b, "gone", 2), ensure(t, b, "kept", 2)
 	store, _ := node{b}.Store(0)
-	// As if the node had died after the metadata changed and before the shard followed.
+	// Simulate a crash after the metadata changed and before the shard applied the change.
 	must.OK(t, store.DeleteQueues(patience(t), []message.Queue{queue(kept, 0)}))
 	stray := message.Queue{Topic: message.TopicID{9}, Number: 7}
 	must.OK(t, store.OpenQueues(patience(t), []message.Queue{stray}))
@@ -135,7 +135,7 @@ func TestAShardThatFellBehind(t *testing.T) {
 	}
 }
 
-// TestALeaderThatKnowsLess: whoever becomes a shard's leader deletes no queue because a topic is new to it.
+// A new shard leader with stale metadata does not delete the queues of topics that it does not know yet.
 func TestALeaderThatKnowsLess(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	before := b.meta.Image()
@@ -150,8 +150,8 @@ func TestALeaderThatKnowsLess(t *testing.T) {
 	}
 }
 
-// TestAFailedDiskEndsTheNode: after a failed write nothing is retried; the node says why and can be closed, and a new
-// start finds what was acknowledged.
+// A failed write is not retried: the node reports the error and can be closed, and a restart finds all acknowledged
+// records.
 func TestAFailedDiskEndsTheNode(t *testing.T) {
 	fs := vfs.NewFault(1)
 	b := open(t, testOptions(fs))
@@ -170,7 +170,7 @@ func TestAFailedDiskEndsTheNode(t *testing.T) {
 	if err := b.Err(); !errors.Is(err, broken) || !strings.Contains(err.Error(), "has stopped") {
 		t.Errorf("it failed with %v", err)
 	}
-	_ = b.Close() // what it reports is the broken disk again
+	_ = b.Close() // reports the disk failure again
 	fs.ClearRules()
 	b = open(t, testOptions(fs))
 	store, _ := node{b}.Store(0)
@@ -179,7 +179,7 @@ func TestAFailedDiskEndsTheNode(t *testing.T) {
 	}
 }
 
-// TestWritesAreRefusedOnAFullDisk, in the words of PRODUCT: with figures and the setting's name.
+// The error for a full disk includes the usage and the name of the setting.
 func TestWritesAreRefusedOnAFullDisk(t *testing.T) {
 	fs := &spaceFS{FS: vfs.NewMemory(), free: 50}
 	b := open(t, testOptions(fs))
@@ -196,7 +196,7 @@ func TestWritesAreRefusedOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestRetentionFollowsTheImage: a topic's own settings over the node's.
+// A topic's retention configs override the node's.
 func TestRetentionFollowsTheImage(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.RetentionTime, o.RetentionBytes = time.Hour, 1000
@@ -230,7 +230,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 	}
 }
 
-// TestADirectoryInUseSaysByWhom: with the process and since when.
+// The error names the process that holds the lock, and since when.
 func TestADirectoryInUseSaysByWhom(t *testing.T) {
 	o := testOptions(vfs.Disk{})
 	o.DataDir = t.TempDir()

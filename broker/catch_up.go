@@ -10,11 +10,11 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// catchUpTimeout is how long a start waits for shards that have no leader.
+// catchUpTimeout is how long startup waits for shards that have no leader.
 const catchUpTimeout = 10 * time.Second
 
-// catchUp waits until every replica here has what was committed before the call. Shards without a leader hold up a start for
-// a while only: the others are served.
+// catchUp waits until every local replica has applied the entries committed before the call. Leaderless shards delay
+// startup by at most catchUpTimeout, so that the other shards can be served.
 func (s *shards) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
@@ -26,7 +26,7 @@ func (s *shards) catchUp(ctx context.Context) error {
 			err := awaitLeader(ctx, store)
 			open, _ := s.store(id)
 			if why := store.Log().Failed(); s.canRenew(why) || s.canRepair(why) || open != store {
-				return // follow sees to it
+				return // handled by follow
 			}
 			if err != nil && ctx.Err() != nil {
 				// A large copy takes longer. If the shard has no leader, watchOutage reports that.
@@ -44,7 +44,8 @@ func (s *shards) catchUp(ctx context.Context) error {
 	return failed
 }
 
-// awaitLeader returns when a replica has applied what was committed before the call, however long its shard has no leader.
+// awaitLeader waits until a replica has applied the entries committed before the call, even across periods without a
+// leader.
 func awaitLeader(ctx context.Context, store *rocketcore.Store) error {
 	for {
 		err := store.Barrier(ctx)

@@ -15,14 +15,14 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// rocketClient is a client of RocketMQ's with a connection to one node.
+// rocketClient is a RocketMQ client with a connection to one node.
 type rocketClient struct {
 	t      *testing.T
 	conn   net.Conn
 	id     string
-	pushes chan *remoting.Command // what the node asks or tells; the client answers by itself that it lives
+	pushes chan *remoting.Command // requests from the node; the client responds to liveness checks itself
 
-	mu      sync.Mutex // guards the rest, and writes
+	mu      sync.Mutex // guards the fields below, and writes
 	opaque  int32
 	answers map[int32]chan *remoting.Command
 }
@@ -51,7 +51,7 @@ func dialRocket(t *testing.T, b *Broker, id string) *rocketClient {
 	return nil
 }
 
-// read ends with the connection.
+// read runs until the connection closes.
 func (c *rocketClient) read() {
 	in := bufio.NewReader(c.conn)
 	for {
@@ -68,7 +68,7 @@ func (c *rocketClient) read() {
 			}
 			select {
 			case c.pushes <- got:
-			default: // nobody looks for them; the node repeats what matters
+			default: // not consumed; the node resends important requests
 			}
 			continue
 		}
@@ -82,18 +82,18 @@ func (c *rocketClient) read() {
 	}
 }
 
-// write sends a command; a connection that has ended is found out by who waits for something.
+// write sends a command. A closed connection is detected by the caller that waits for a response.
 func (c *rocketClient) write(command *remoting.Command) {
 	head, err := remoting.AppendFrame(nil, command)
 	if err != nil {
-		panic(err) // the test's own command
+		panic(err) // the test built an invalid command
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, _ = c.conn.Write(append(head, command.Body...))
 }
 
-// ask sends a request and returns the answer, whatever it is.
+// call sends a request and returns the response, whatever its code.
 func (c *rocketClient) ask(request *remoting.Command) *remoting.Command {
 	c.t.Helper()
 	answer := make(chan *remoting.Command, 1)
@@ -112,7 +112,7 @@ func (c *rocketClient) ask(request *remoting.Command) *remoting.Command {
 	}
 }
 
-// must asks until it succeeds, as clients do: on a busy machine a node may be out of reach for a moment.
+// must retries a request until it succeeds, as clients do: on a busy machine a node can be briefly unreachable.
 func (c *rocketClient) must(request *remoting.Command) *remoting.Command {
 	c.t.Helper()
 	ctx := patience(c.t)
@@ -129,7 +129,7 @@ func (c *rocketClient) must(request *remoting.Command) *remoting.Command {
 	}
 }
 
-// beats says that the client produces and consumes.
+// heartbeat registers the client as a producer and a consumer.
 func (c *rocketClient) beats(producers, consumers, topic string) {
 	c.t.Helper()
 	r := remoting.NewRequest(remoting.HeartBeat)
@@ -139,7 +139,7 @@ func (c *rocketClient) beats(producers, consumers, topic string) {
 	c.must(r)
 }
 
-// awaits returns the next push of a kind.
+// awaitPush returns the next request from the node with the given code.
 func (c *rocketClient) awaits(code remoting.RequestCode) *remoting.Command {
 	c.t.Helper()
 	ctx := patience(c.t)
@@ -155,7 +155,7 @@ func (c *rocketClient) awaits(code remoting.RequestCode) *remoting.Command {
 	}
 }
 
-// members waits until a node knows so many members of a group.
+// members waits until the node reports the expected members of a group.
 func (c *rocketClient) members(group string, want string) {
 	c.t.Helper()
 	ctx, got := patience(c.t), ""
@@ -172,7 +172,8 @@ func (c *rocketClient) members(group string, want string) {
 	}
 }
 
-// TestClientsOfSeveralNodes: three clients that know one node each are one group, and are served, asked and told as if they knew all.
+// Three clients, each connected to a different node, form one group. They are served, checked and notified as if each
+// were connected to all nodes.
 func TestClientsOfSeveralNodes(t *testing.T) {
 	options := threeNodes(t)
 	for i := range options {
@@ -235,7 +236,7 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 	a.awaits(remoting.NotifyConsumerIDsChanged)
 	c.members("billing", `["a"]`)
 	a.members("billing", `["a"]`)
-	if err := nodes[0].Close(); err != nil { // a goes with it
+	if err := nodes[0].Close(); err != nil { // this disconnects client a
 		t.Fatal(err)
 	}
 	c.beats("others", "billing", "orders")
@@ -251,7 +252,7 @@ func sendTo(broker, properties, body string) *remoting.Command {
 	return r
 }
 
-// pulled reads a broker's first queue as a member that leaves it to its heartbeats what it wants.
+// pull reads a broker's first queue as a member whose subscription comes from its heartbeats.
 func (c *rocketClient) pulled(broker string) string {
 	c.t.Helper()
 	r := remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").Field("queueId", "0").
@@ -263,10 +264,10 @@ func (c *rocketClient) pulled(broker string) string {
 		must.OK(c.t, err)
 		bodies, rest = append(bodies, string(m.Body)), more
 	}
-	return fmt.Sprint(slices.Compact(bodies)) // one that was sent again is there twice
+	return fmt.Sprint(slices.Compact(bodies)) // a retried send is stored twice
 }
 
-// testWrongNode sends, reads and commits where another node leads.
+// testWrongNode sends, reads and commits on a node that is not the leader.
 func testWrongNode(t *testing.T, b, c *rocketClient, broker string) {
 	c.must(sendTo(broker, "TAGS\x01open\x02", "not wanted"))
 	c.must(sendTo(broker, "TAGS\x01paid\x02", "wanted"))
@@ -284,7 +285,8 @@ func testWrongNode(t *testing.T, b, c *rocketClient, broker string) {
 	}
 }
 
-// testProducerElsewhere prepares a message at one node; its producer is known to another, and decides there.
+// testProducerElsewhere sends a half message to one node. Its producer is connected to another node and resolves the
+// transaction there.
 func testProducerElsewhere(t *testing.T, a, c *rocketClient, broker string) {
 	c.must(sendTo(broker, "TRAN_MSG\x01true\x02PGROUP\x01sellers\x02UNIQ_KEY\x01U1\x02TAGS\x01paid\x02", "half"))
 	asked := a.awaits(remoting.CheckTransactionState)

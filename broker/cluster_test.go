@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// threeNodes are the options of a cluster in one process.
+// threeNodes returns the options of a three-node cluster in one process.
 func threeNodes(t *testing.T) []Options { return someNodes(t, 3) }
 
 func someNodes(t *testing.T, count int) []Options {
@@ -55,14 +55,14 @@ func openTogether(t *testing.T, all []Options) []*Broker {
 	opening.Wait()
 	for _, b := range nodes {
 		if b != nil {
-			t.Cleanup(func() { _ = b.Close() }) // tests that care close it themselves
+			t.Cleanup(func() { _ = b.Close() }) // tests that check the error call Close themselves
 		}
 	}
 	must.OK(t, errors.Join(errs...))
 	return nodes
 }
 
-// putAnywhere appends one record at whatever node leads the queue.
+// putAnywhere appends one record on the node that leads the queue.
 func putAnywhere(t *testing.T, nodes []*Broker, topic *image.Topic, number int) {
 	t.Helper()
 	ctx := patience(t)
@@ -89,8 +89,8 @@ func putAnywhere(t *testing.T, nodes []*Broker, topic *image.Topic, number int) 
 	}
 }
 
-// TestThreeNodes: a topic that one node was asked for can be written through the others, a node that stops leaves its shards to
-// them, and one that is alone says what it lacks.
+// A topic created on one node is writable through the others, a stopping node transfers its shards, and the last
+// remaining node reports the outage.
 func TestThreeNodes(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
@@ -102,7 +102,7 @@ func TestThreeNodes(t *testing.T) {
 	if len(q.Voters) != 3 || q.Leader == image.NoNode {
 		t.Errorf("the quorum is %+v", q)
 	}
-	// What a group has done may be said at any node.
+	// Offsets can be committed on any node.
 	for i, b := range nodes {
 		img := b.meta.Image()
 		store, _ := node{b}.Store(img.Slot("billing"))
@@ -144,8 +144,8 @@ func TestThreeNodes(t *testing.T) {
 	}
 }
 
-// TestAReplicaThatLostItsEnd: the power of one machine fails, and with it goes what was not synced yet. The node must not come back as
-// if nothing had happened: it begins anew with a copy of what the others have.
+// A power failure loses a node's unsynced entries. The replica must not rejoin as if it still had them: it is recreated
+// from the other replicas.
 func TestAReplicaThatLostItsEnd(t *testing.T) {
 	options := threeNodes(t)
 	disk := vfs.NewFault(3)
@@ -160,7 +160,7 @@ func TestAReplicaThatLostItsEnd(t *testing.T) {
 	}
 	disk.Crash()
 	options[2].FS = disk.Reboot(vfs.DropUnsynced)
-	_ = nodes[2].Close() // the machine is off; only its goroutines end here
+	_ = nodes[2].Close() // the machine is off; this only stops its goroutines
 	for number := range topic.Queues {
 		putAnywhere(t, nodes[:2], topic, number)
 	}
@@ -168,7 +168,7 @@ func TestAReplicaThatLostItsEnd(t *testing.T) {
 	for number := range topic.Queues {
 		ctx := patience(t)
 		for {
-			if store, ok := (node{back}).Store(topic.Queues[number].Shard); ok { // else it is being opened anew
+			if store, ok := (node{back}).Store(topic.Queues[number].Shard); ok { // otherwise it is being reopened
 				if bounds, err := store.Bounds(queue(topic, number)); err == nil && bounds.End >= 2 {
 					break
 				}
@@ -180,21 +180,21 @@ func TestAReplicaThatLostItsEnd(t *testing.T) {
 			}
 		}
 		shard, _ := back.meta.Image().Shard(topic.Queues[number].Shard)
-		if r, _ := shard.ReplicaOn(3); r.ID > shard.Founders { // of the others, all had been synced in time
+		if r, _ := shard.ReplicaOn(3); r.ID > shard.Founders { // the other shards were synced in time
 			t.Logf("shard %d has begun anew as replica %d", shard.ID, r.ID)
 		}
 	}
 }
 
-// TestPowerFailureInTheFirstLife: all that a disk may forget is what was not synced, and the names on the way to a shard's log are
-// new as well.
+// A power failure loses all unsynced data. On the first run, that includes the new directory entries on the path to a
+// shard's log.
 func TestPowerFailureInTheFirstLife(t *testing.T) {
 	disk := vfs.NewFault(1)
 	b := open(t, testOptions(disk))
 	topic := ensure(t, b, "orders", 1)
 	putAnywhere(t, []*Broker{b}, topic, 0)
 	disk.Crash()
-	_ = b.Close() // the machine is off; only its goroutines end here
+	_ = b.Close() // the machine is off; this only stops its goroutines
 	b = open(t, testOptions(disk.Reboot(vfs.DropUnsynced)))
 	store, _ := node{b}.Store(topic.Queues[0].Shard)
 	if bounds, err := store.Bounds(queue(topic, 0)); err != nil || bounds.End != 1 {
@@ -202,7 +202,7 @@ func TestPowerFailureInTheFirstLife(t *testing.T) {
 	}
 }
 
-// TestDiskFailureDuringStart: a node waits for the others when it starts, and must not do so for ever when its own log has failed.
+// A starting node waits for its peers, but must stop waiting when its own log fails.
 func TestDiskFailureDuringStart(t *testing.T) {
 	options := threeNodes(t)
 	disk := vfs.NewFault(4)
@@ -216,7 +216,7 @@ func TestDiskFailureDuringStart(t *testing.T) {
 		ctx := patience(t)
 		b, err := Open(ctx, options[2])
 		if b != nil {
-			_ = b.Close() // it may have failed meanwhile
+			_ = b.Close() // it may have failed in the meantime
 		}
 		if err != nil && !errors.Is(err, vfs.ErrInjected) || ctx.Err() != nil {
 			t.Errorf("a node whose sync %d fails: %v; its start was given up: %v", nth, err, ctx.Err())

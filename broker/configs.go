@@ -11,35 +11,35 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 )
 
-// SetBy stands in the documentation of a running node's setting before the words that say who set it.
+// SetBy precedes the source of the value in the documentation string of a running node's setting.
 const SetBy = " Set by "
 
-// legible is a value that was set before it was known to be no text.
+// sanitizeUTF8 replaces invalid UTF-8 in a value that was stored before values were validated.
 func legible(value string) string { return strings.ToValidUTF8(value, "\ufffd") }
 
-// describeSettings shows every setting under the name by which tools look for it, with who gives it which value.
+// describeSettings returns every setting under the names that tools use, with the value from each source.
 func (b *Broker) describeSettings(h *holding) map[string]kafkacompat.NodeConfig {
 	all := map[string]kafkacompat.NodeConfig{}
 	started := &b.settings.started
 	shown, unset := b.shown(started), Options{}.withDefaults()
 	for s := range allSettings {
 		c := kafkacompat.NodeConfig{Name: s.Name, Type: s.Type(), Live: !s.Static}
-		by := "nobody"
+		by := "default"
 		give := func(value string, origin kafkacompat.Origin, who string) {
 			c.Values = append([]kafkacompat.NodeValue{{Value: value, Origin: origin}}, c.Values...)
 			by = who
 		}
 		if place := started.Given[s.Name]; place != "" || s.Of(started) != s.Of(&unset) {
 			give(s.Of(&unset), kafkacompat.ByDefault, "")
-			give(s.Of(&shown), kafkacompat.AtStart, cmp.Or(place, "the program that started the node"))
+			give(s.Of(&shown), kafkacompat.AtStart, cmp.Or(place, "the embedding program"))
 		} else {
 			give(s.Of(&shown), kafkacompat.ByDefault, by)
 		}
 		if value, set := h.onAll[s.Name]; set {
-			give(legible(value), kafkacompat.OnAllNodes, "an administrator, on all running nodes")
+			give(legible(value), kafkacompat.OnAllNodes, "an administrator, dynamically for all nodes")
 		}
 		if value, set := h.onNode[s.Name]; set {
-			give(legible(value), kafkacompat.OnThisNode, "an administrator, on this running node")
+			give(legible(value), kafkacompat.OnThisNode, "an administrator, dynamically for this node")
 		}
 		c.Doc = fmt.Sprintf("%s Allowed: %s. A change takes effect %s."+SetBy+"%s.", s.Doc, s.Range(), s.Holds(), by)
 		all[s.Name] = c
@@ -48,7 +48,7 @@ func (b *Broker) describeSettings(h *holding) map[string]kafkacompat.NodeConfig 
 			all[name] = c
 		}
 	}
-	voters := kafkacompat.NodeConfig{Name: "controller.quorum.voters", Type: controller.TypeList, Doc: "The nodes of the metadata quorum."}
+	voters := kafkacompat.NodeConfig{Name: "controller.quorum.voters", Type: controller.TypeList, Doc: "The voters of the metadata quorum."}
 	voters.Values = []kafkacompat.NodeValue{{Value: b.voters(&h.Options), Origin: kafkacompat.ByDefault}}
 	if started.Given[voters.Name] != "" {
 		voters.Values = []kafkacompat.NodeValue{{Value: b.voters(&h.Options), Origin: kafkacompat.AtStart}, {Origin: kafkacompat.ByDefault}}
@@ -57,14 +57,14 @@ func (b *Broker) describeSettings(h *holding) map[string]kafkacompat.NodeConfig 
 	return all
 }
 
-// kafkaNames are names under which Kafka's tools look for settings that are called otherwise here.
+// kafkaNames are the names that Kafka's tools use for settings that duolog names differently.
 var kafkaNames = map[string][]string{
 	"data.dir": {"log.dirs"}, "node.id": {"broker.id"},
 	"follower.replication.throttled.rate": {"leader.replication.throttled.rate"},
 }
 
-// shown are options with what came of them in place of what leaves it open: the ports that were bound, the addresses that
-// clients are told, the whole path of the data directory.
+// effectiveOptions returns o with resolved values: the bound ports, the advertised addresses and the absolute path of
+// the data directory.
 func (b *Broker) shown(o *Options) Options {
 	shown := *o
 	shown.DataDir, _, _ = node{b}.DataDir()
@@ -77,7 +77,7 @@ func (b *Broker) shown(o *Options) Options {
 	return shown
 }
 
-// voters are the metadata quorum as it is reached.
+// voters returns the effective value of controller.quorum.voters.
 func (b *Broker) voters(o *Options) string {
 	if len(o.Voters) > 0 {
 		return votersField{}.get(o)

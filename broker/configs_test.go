@@ -18,8 +18,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestSettingsAreShown: what a node was given at its start is what it tells of itself, with what is set told from what is
-// not, and topics without a config of their own go by it.
+// A node describes its startup settings, distinguishing explicit values from defaults, and topics without overrides
+// inherit them.
 func TestSettingsAreShown(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.NodeID, o.SegmentBytes, o.Groups = 7, 16<<20, group.Options{MaxMembers: 12}
@@ -62,8 +62,7 @@ func TestSettingsAreShown(t *testing.T) {
 	}
 }
 
-// TestTopicConfigsAct: what an administrator sets on a topic that exists holds from the next record, or the next round of
-// retention, on.
+// A config change on an existing topic applies from the next record or retention run.
 func TestTopicConfigsAct(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	topic := ensure(t, b, "orders", 1)
@@ -136,7 +135,7 @@ func TestTopicConfigsAct(t *testing.T) {
 	}
 }
 
-// TestQuorumIsThisNode: tools that look the leader up among the voters find it, caught up.
+// Tools that look up the leader among the voters find it, caught up.
 func TestQuorumIsThisNode(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	q := node{b}.Quorum()

@@ -11,22 +11,23 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 )
 
-// maxConnections is the most that a listener's limit may be.
+// maxConnections is the upper bound of a listener's connection limit.
 const maxConnections = 1 << 20
 
-// limit lets a listener go by the limits of connections. Other nodes have their own listener, and only the one for all of it.
+// limit applies the connection limits to a listener. The controller listener has only the total limit, none per IP
+// address.
 func (d *boundListener) limit(o *Options) {
 	switch {
 	case d.wire == nil:
 	case d.Protocol == Controller:
 		d.wire.SetMaxConnections(o.MaxConnections, o.MaxConnections, nil)
 	default:
-		own, _ := connectionsOf(o.MaxConnectionsOf) // it was checked when it was set
+		own, _ := connectionsOf(o.MaxConnectionsOf) // validated when it was set
 		d.wire.SetMaxConnections(o.MaxConnections, o.MaxConnectionsPerIP, own)
 	}
 }
 
-// connectionsOf reads the limits of addresses that have one of their own.
+// parseConnectionOverrides parses per-address connection limits.
 func connectionsOf(list string) (map[netip.Addr]int, error) {
 	limits := map[netip.Addr]int{}
 	for _, item := range split(list) {
@@ -38,14 +39,14 @@ func connectionsOf(list string) (map[netip.Addr]int, error) {
 		}
 		address, err := netip.ParseAddr(host)
 		if err != nil {
-			return nil, fmt.Errorf("%q names no address: names are not looked up", item)
+			return nil, fmt.Errorf("%q is not an IP address; host names are not resolved", item)
 		}
 		limits[address.Unmap()] = int(n)
 	}
 	return limits, nil
 }
 
-// connectionsField are the addresses that may have another number of connections than the rest.
+// connectionsField holds the per-address overrides of the connection limit.
 type connectionsField struct{}
 
 func (connectionsField) kind() controller.ConfigType { return controller.TypeList }
@@ -57,10 +58,10 @@ func (connectionsField) set(o *Options, text string) error {
 	return err
 }
 
-// endless is a time that never ends where d is negative.
+// infiniteIfNegative maps a negative duration to a practically infinite one.
 func endless(d time.Duration) time.Duration {
 	if d < 0 {
-		return math.MaxInt64 / 4 // some seventy years, which may be added to a time
+		return math.MaxInt64 / 4 // about 70 years; safe to add to a time
 	}
 	return d
 }

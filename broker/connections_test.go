@@ -23,7 +23,7 @@ func TestAddressesWithTheirOwnLimit(t *testing.T) {
 	}
 }
 
-// TestListenersGoByTheirSettings: each protocol's listeners by those of its own clients.
+// Each listener uses the connection settings of its protocol.
 func TestListenersGoByTheirSettings(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.KafkaIdle, o.RocketMQIdle, o.RequestBytes = -1, 5*time.Second, 2<<20

@@ -8,8 +8,8 @@ import (
 	"github.com/duolog/duolog/kraft"
 )
 
-// oneDirectory reads Kafka's list of directories, one for each disk. A directory whose own name has a comma is taken if a node has
-// been at work there.
+// oneDirectory parses Kafka's log.dirs list, which must have a single entry. A directory whose name contains a comma is
+// accepted if it already holds a node's data.
 func oneDirectory(o *Options, list string) (string, error) {
 	dirs := split(list)
 	if len(dirs) < 2 {
@@ -18,6 +18,5 @@ func oneDirectory(o *Options, list string) (string, error) {
 	if _, err := o.FS.Size(path.Join(strings.TrimSpace(list), kraft.IdentityFile)); err == nil {
 		return list, nil
 	}
-	return "", fmt.Errorf("a node keeps everything in one directory, and these are %d; name one of them. To use all disks, join them to one volume, "+
-		"or run a node on each", len(dirs))
+	return "", fmt.Errorf("a node uses a single data directory, but %d are listed; specify one. To use all disks, combine them into one volume, or run a node on each", len(dirs))
 }

@@ -20,7 +20,7 @@ const (
 	// diskInterval is the time between two periodic measurements. They detect what other programs write; the node's
 	// own allocations are measured as they happen.
 	diskInterval = time.Second
-	// starvedInterval is how often a leader reclaims space for the sake of a follower whose disk is full.
+	// starvedInterval is how often a leader reclaims space on behalf of a follower whose disk is full.
 	starvedInterval = 15 * time.Second
 	// diskWarning is the default distance, in percent, of the low watermark from the high one.
 	diskWarning = 5
@@ -36,7 +36,7 @@ type diskWatch struct {
 	pressure    notify.Signal // the disk is nearly full or worse
 	reclaimable atomic.Int64  // bytes that retention has dropped and that are still on the disk; -1: unknown
 
-	mu     sync.Mutex // guards logged and blind
+	mu     sync.Mutex // guards logged and usageUnknown
 	logged diskspace.Level
 	blind  bool
 }
@@ -58,7 +58,7 @@ func newDiskWatch(ctx context.Context, o Options, now func() *Options, m *metric
 		})
 	}
 	show("duolog_disk_size_bytes", "Size of the data directory's disk.", func(s *diskspace.State) int64 { return s.Total })
-	show("duolog_disk_free_bytes", "Bytes that are free on the data directory's disk.",
+	show("duolog_disk_free_bytes", "Free bytes on the data directory's disk.",
 		func(s *diskspace.State) int64 { return s.Free })
 	show("duolog_disk_reserve_bytes", "Free bytes that ordinary writes may not use (log.disk.reserve.bytes).",
 		func(s *diskspace.State) int64 { return s.Reserve })
@@ -68,13 +68,13 @@ func newDiskWatch(ctx context.Context, o Options, now func() *Options, m *metric
 		func(s *diskspace.State) int64 { return s.Writable })
 	show("duolog_disk_stalled_writes", "Log writes and checkpoints that are waiting for free disk space.",
 		func(*diskspace.State) int64 { return int64(d.monitor.Waiting()) })
-	show("duolog_disk_refusing", "1 while writes are refused because the disk is full.", func(s *diskspace.State) int64 {
+	show("duolog_disk_refusing", "1 while writes are rejected because the disk is full.", func(s *diskspace.State) int64 {
 		if s.Level >= diskspace.Full {
 			return 1
 		}
 		return 0
 	})
-	m.GaugeFunc("duolog_disk_used_ratio", "How full the data directory's disk is, from 0 to 1.", func() float64 {
+	m.GaugeFunc("duolog_disk_used_ratio", "Used fraction of the data directory's disk, from 0 to 1.", func() float64 {
 		space := d.room()
 		return space.Used()
 	})
@@ -124,7 +124,7 @@ func (d *diskWatch) look() {
 	defer d.mu.Unlock()
 	err := d.monitor.Measure()
 	if err != nil && !d.blind {
-		d.log.Warn("disk usage is unknown", "dir", d.dir, "err", err)
+		d.log.Warn("cannot read disk usage", "dir", d.dir, "err", err)
 	}
 	d.blind = err != nil
 	s, before := d.monitor.State(), d.logged
@@ -138,13 +138,13 @@ func (d *diskWatch) look() {
 		"free_bytes", s.Free, "reserve_bytes", s.Reserve)
 	switch {
 	case s.Level == diskspace.Critical:
-		log.Error("writes are refused, including tombstones and offset commits: the disk reserve is nearly exhausted")
+		log.Error("rejecting all writes, including tombstones and offset commits: disk reserve nearly exhausted")
 	case s.Level == diskspace.Full && before < s.Level:
-		log.Error("writes are refused: the disk is full")
+		log.Error("rejecting writes: disk full")
 	case s.Level < diskspace.Full && before >= diskspace.Full:
-		log.Info("writes are taken again")
+		log.Info("accepting writes again")
 	case s.Level == diskspace.Low:
-		log.Warn("the disk is nearly full")
+		log.Warn("disk nearly full")
 	}
 }
 
@@ -178,14 +178,14 @@ func (s *shards) relieve(ctx context.Context) (dropped int64, more bool) {
 		again, err := store.Relieve(ctx)
 		if err != nil && ctx.Err() == nil && time.Since(s.reliefWarned) > time.Minute {
 			s.reliefWarned = time.Now()
-			s.b.log.Warn("disk space could not be reclaimed", "shard", id, "err", err)
+			s.b.log.Warn("failed to reclaim disk space", "shard", id, "err", err)
 		}
 		dropped, more = dropped+store.Dropped(), more || again
 	}
 	return dropped, more
 }
 
-// cleaning is the percent of the disk from which retention runs at once.
+// cleaning returns the disk usage, in percent, at which retention runs immediately.
 func (o *Options) cleaning() int {
 	if o.DiskCleaning > 0 {
 		return min(o.DiskCleaning, o.DiskWatermark)
@@ -193,7 +193,7 @@ func (o *Options) cleaning() int {
 	return o.DiskWatermark - diskWarning
 }
 
-// cleaningField follows the watermark for writes until it is set.
+// cleaningField is the low watermark. Unless it is set, it follows the high watermark.
 type cleaningField struct{}
 
 func (cleaningField) kind() controller.ConfigType { return controller.TypeInt }

@@ -23,10 +23,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// spaceFS is a disk of which the test says how full it is.
+// spaceFS is a file system whose free space the test controls.
 type spaceFS struct {
 	vfs.FS
-	mu   sync.Mutex // guards the rest
+	mu   sync.Mutex // guards the fields below
 	free uint64     // GiB, of 100
 	err  error
 }
@@ -83,8 +83,8 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 	}
 }
 
-// TestANearlyFullDiskIsCleaned: what need not be kept goes at once, not at retention's own time, and a refused write is told how much
-// may still go.
+// On a nearly full disk, expired data is deleted immediately instead of at the next retention check, and a rejected
+// write reports the reclaimable bytes.
 func TestANearlyFullDiskIsCleaned(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := &spaceFS{free: 50}

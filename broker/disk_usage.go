@@ -10,15 +10,16 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Kinds of data, by what removes them. They are the values of the label "kind" of duolog_disk_topic_bytes.
+// Kinds of data, classified by how the data is removed. They are the values of the label "kind" of
+// duolog_disk_topic_bytes.
 const (
 	UsageCompacted = "compacted" // newer records of the same keys, and tombstones
 	UsageRetention = "retention" // retention.ms or retention.bytes
-	UsageUnlimited = "unlimited" // nothing
+	UsageUnlimited = "unlimited" // never removed
 	UsageDelayed   = "delayed"   // delivery or recall
 )
 
-// DiskAdvicePercent is how far below log.disk.high.watermark a node begins to report what fills its disk.
+// DiskAdvicePercent is the distance below log.disk.high.watermark at which a node starts reporting disk usage by topic.
 const DiskAdvicePercent = 10
 
 // largestTopics bounds the rows of duolog_disk_topic_bytes.
@@ -27,7 +28,7 @@ const largestTopics = 10
 var (
 	diskData  = gauge("duolog_disk_data_bytes", "Bytes of the shards' data on this node. Reported while the disk is nearly full.")
 	diskTopic = gauge("duolog_disk_topic_bytes",
-		"Bytes that the ten largest topics need on this node, by what removes them. Reported while the disk is nearly full.",
+		"Bytes of the ten largest topics on this node, by cleanup mechanism. Reported while the disk is nearly full.",
 		"topic", "kind")
 )
 
@@ -36,7 +37,7 @@ type topicUsage struct {
 	bytes       int64
 }
 
-// showUsage reports what fills the disk. Unlike the other metrics of topics, it includes the replicas that follow.
+// reportUsage reports disk usage by topic. Unlike other topic metrics, it includes follower replicas.
 func (s *shards) showUsage(show metrics.Show) {
 	disk := s.b.disk.monitor.State()
 	if disk.Level == diskspace.Normal && disk.UsedPercent < disk.HighPercent-DiskAdvicePercent {

@@ -15,25 +15,26 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// electInterval is the time between two looks at a replica that is to lead.
+// electInterval is the interval between checks of whether the chosen replica can lead.
 const electInterval = 20 * time.Millisecond
 
 // QuorumLeader is the node that leads the metadata quorum.
 func (n node) QuorumLeader() image.NodeID { return n.b.meta.QuorumLeader() }
 
-// Elect gives a shard to the replica that an operator has chosen. That one becomes the preferred leader first, or it would hand the shard back.
+// Elect transfers a shard's leadership to the replica that an operator chose. The replica first becomes the preferred
+// leader; otherwise it would transfer leadership back.
 func (n node) Elect(ctx context.Context, shard *image.Shard, to image.Replica) (int64, error) {
 	store, ok := n.Store(shard.ID)
 	if !ok {
 		return 0, rocketcore.ErrNotLeader
 	}
-	for range ticks.Every(ctx, electInterval) { // a leader forgets for a moment, now and then, who is active
+	for range ticks.Every(ctx, electInterval) { // a leader periodically resets which followers are active
 		if n.b.shards.couldLead(ctx, to, store) {
 			break
 		}
 	}
 	if ctx.Err() != nil {
-		return 0, errors.New("it is down or behind, its disk is full, or it has no listener for Kafka's clients")
+		return 0, errors.New("the replica is down or lagging, its disk is full, or its node has no Kafka listener")
 	}
 	others := slices.DeleteFunc(shard.Nodes(), func(id image.NodeID) bool { return id == to.Node })
 	if _, err := n.Propose(ctx, &controller.PlaceReplicas{Shard: shard.ID, Nodes: slices.Insert(others, 0, to.Node)}); err != nil {
@@ -42,7 +43,7 @@ func (n node) Elect(ctx context.Context, shard *image.Shard, to image.Replica) (
 	err := store.Log().Transfer(ctx, raftlog.ReplicaID(to.ID))
 	leader, term := store.Log().Leader()
 	if leader != raftlog.ReplicaID(to.ID) {
-		return 0, fmt.Errorf("it is the preferred leader now, but has not taken over yet: %w", cmp.Or(err, errors.New("another replica was elected")))
+		return 0, fmt.Errorf("the replica became the preferred leader but has not taken over yet: %w", cmp.Or(err, errors.New("another replica was elected")))
 	}
 	return int64(term), nil
 }

@@ -9,10 +9,11 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// exportDir is the folder of a data directory for files that operators have asked for. The node never reads them.
+// exportDir is the subdirectory of the data directory for files exported at an operator's request. The node never reads
+// them.
 const exportDir = "export"
 
-// exporter writes such files, one at a time.
+// exporter writes export files, one at a time.
 type exporter struct {
 	b  *Broker
 	mu sync.Mutex

@@ -13,42 +13,42 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Foreign says what becomes of settings that Kafka or RocketMQ have and this node does not. Whoever brings one is told what holds in its
-// place: nothing that changes what users get is passed over.
+// CompatSetting describes how a node handles Kafka-only or RocketMQ-only settings. The operator is always informed of
+// duolog's equivalent: a setting that would change visible behavior is never ignored silently.
 type Foreign struct {
-	Names  string // separated by blanks; * stands for any letters
-	Doc    string // what holds here in their place, in sentences
+	Names  string // space-separated; * is a wildcard
+	Doc    string // describes duolog's equivalent behavior
 	Answer Answer
-	Unless Exception // values with which they are passed over all the same, because the node does what they ask for
-	Never  Exception // of the others, values that are refused whatever Answer says
+	Unless Exception // values that are ignored silently, because the node already behaves as requested
+	Never  Exception // other values that are rejected regardless of Action
 }
 
-// ForeignSection is a part of the table.
+// CompatSection is a titled section of the table.
 type ForeignSection struct {
 	Title    string
 	Settings []Foreign
 }
 
-// Answer is what a node does about a foreign setting.
+// CompatAction is a node's reaction to a Kafka-only or RocketMQ-only setting.
 type Answer int
 
 const (
-	// Passed settings change nothing that users get.
+	// CompatIgnore is for settings that have no effect visible to users.
 	Passed Answer = iota
-	// Warned settings ask for what the node does otherwise, and its log says so.
+	// CompatWarn is for settings that request behavior the node does not have. The node logs a warning.
 	Warned
-	// Refused settings ask for what a node must not start without.
+	// CompatReject is for settings that are unsafe to ignore. The node does not start.
 	Refused
 )
 
-// Exception tells values, of which a few may depend on what else is set.
+// ValueCondition is a condition on a setting's value, which may also depend on other settings.
 type Exception struct {
-	Says  string // when it holds
+	Says  string // the condition in words
 	holds func(value string, o *Options) bool
 }
 
-// isPermitted are values that ask for no permissions; where there are some, and clients have to sign, all are right.
-var isPermitted = Exception{"it is empty or false, or authorizer.class.name and authenticationEnabled are set", func(value string, o *Options) bool {
+// aclsOffOrConfigured matches values that disable ACLs, and any value if authorization and request signing are enabled.
+var isPermitted = Exception{"the value is empty or false, or authorizer.class.name and authenticationEnabled are set", func(value string, o *Options) bool {
 	return value == "" || strings.EqualFold(value, "false") || o.Permissions.On && o.Signatures.Required
 }}
 
@@ -57,57 +57,58 @@ func isOneOf(values ...string) Exception {
 	for i := range said {
 		said[i] = cmp.Or(said[i], "empty")
 	}
-	return Exception{"it is " + strings.Join(said, " or "), func(value string, _ *Options) bool {
+	return Exception{"the value is " + strings.Join(said, " or "), func(value string, _ *Options) bool {
 		return slices.ContainsFunc(values, func(v string) bool { return strings.EqualFold(v, value) })
 	}}
 }
 
-// inCluster says of options that the node replicates with others.
+// inCluster reports whether the options configure other nodes to replicate with.
 func inCluster(o *Options) bool {
 	return len(o.Bootstrap) > 1 || slices.ContainsFunc(o.Voters, func(v Voter) bool { return v.NodeID != o.NodeID })
 }
 
-var isInCluster = Exception{"controller.quorum.voters names others", func(_ string, o *Options) bool { return inCluster(o) }}
+var isInCluster = Exception{"controller.quorum.voters lists other nodes", func(_ string, o *Options) bool { return inCluster(o) }}
 
-// isOneOfOrInCluster are values that ask for no other nodes; where there are some, all are right.
+// isOneOfOrInCluster matches the given single-node values, and any value in a multi-node cluster.
 func isOneOfOrInCluster(values ...string) Exception {
 	these := isOneOf(values...)
 	return Exception{these.Says + ", or " + isInCluster.Says, func(value string, o *Options) bool { return inCluster(o) || these.holds(value, o) }}
 }
 
-// isEnforced are values that ask for no TLS; where all of RocketMQ's clients have to speak it, all are right.
-var isEnforced = Exception{"it is empty or false, or tls.server.mode is enforcing", func(value string, o *Options) bool {
+// tlsOffOrEnforced matches values that disable TLS, and any value if TLS is required for all RocketMQ clients.
+var isEnforced = Exception{"the value is empty or false, or tls.server.mode is enforcing", func(value string, o *Options) bool {
 	return value == "" || strings.EqualFold(value, "false") || o.RocketMQTLS.Mode == enforcing
 }}
 
-// isSecured are values that ask for no security between nodes; where there is some, or no other node, all are right.
-var isSecured = Exception{"it is empty or PLAINTEXT, or CONTROLLER speaks SSL, or there are no other nodes", func(value string, o *Options) bool {
+// peersPlainOrSecured matches values that request plaintext between nodes, and any value if peer connections use TLS or
+// there are no peers.
+var isSecured = Exception{"the value is empty or PLAINTEXT, CONTROLLER uses SSL, or there are no other nodes", func(value string, o *Options) bool {
 	return value == "" || strings.EqualFold(value, string(Kafka)) || !inCluster(o) ||
 		slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller && l.TLS })
 }}
 
-// isCopied are numbers of replicas: one, and in a cluster as many as it gives.
+// replicasUpTo matches a replica count of 1, or of up to limit in a multi-node cluster.
 func isCopied(most int) Exception {
-	return Exception{fmt.Sprintf("it is 1, or up to %d and %s", most, isInCluster.Says), func(value string, o *Options) bool {
+	return Exception{fmt.Sprintf("the value is 1, or at most %d and %s", most, isInCluster.Says), func(value string, o *Options) bool {
 		n, err := strconv.Atoi(value)
 		return err == nil && (n <= 1 || n <= most && inCluster(o))
 	}}
 }
 
-var isWithDataDir = Exception{"storePathRootDir is given", func(_ string, o *Options) bool { return o.Given["data.dir"] != "" }}
+var isWithDataDir = Exception{"storePathRootDir is set", func(_ string, o *Options) bool { return o.Given["data.dir"] != "" }}
 
-// ForeignSettings is the table of all foreign settings.
+// CompatSettings returns the table of Kafka-only and RocketMQ-only settings.
 func ForeignSettings() []ForeignSection { return foreign }
 
-// FindForeign finds what becomes of a setting that is none of this node's. What is one or two letters off one of these is taken for a
-// mistake, unless the table has exactly this name: a pattern must not hide it.
+// FindCompatSetting looks up a name that is not a duolog setting. A name within two edits of a duolog setting is
+// treated as a typo unless the table lists it exactly, so that wildcard patterns do not hide typos.
 func FindForeign(name string) (*Foreign, bool) {
 	if f := findForeign(func(n string) bool { return strings.EqualFold(n, name) }); f != nil {
 		return f, true
 	}
 	folded := strings.ToLower(name)
 	f := findForeign(func(n string) bool {
-		fits, _ := path.Match(strings.ToLower(n), folded) // a test has tried all patterns
+		fits, _ := path.Match(strings.ToLower(n), folded) // a test validates all patterns
 		return fits
 	})
 	return f, f != nil && !isMisspelled(folded)
@@ -124,7 +125,7 @@ func findForeign(is func(name string) bool) *Foreign {
 	return nil
 }
 
-// isMisspelled reports whether a name is so near to a setting's that it is hardly another one.
+// isMisspelled reports whether a name is so close to a setting's name that it is probably a typo.
 func isMisspelled(name string) bool {
 	const typo = 2
 	var names []string
@@ -135,7 +136,7 @@ func isMisspelled(name string) bool {
 	return near
 }
 
-// answer is what a node with options o does about a value.
+// actionFor returns the action that a node with options o takes for a value.
 func (f *Foreign) answer(value string, o *Options) Answer {
 	switch {
 	case f.Unless.holds != nil && f.Unless.holds(value, o):
@@ -146,26 +147,26 @@ func (f *Foreign) answer(value string, o *Options) Answer {
 	return f.Answer
 }
 
-// Then says in words what a node does about the setting.
+// Handling describes in words how a node handles the setting.
 func (f *Foreign) Then() string {
-	answer := [...]string{Passed: "accepted", Warned: "accepted with a warning", Refused: "refused"}[f.Answer]
+	answer := [...]string{Passed: "accepted", Warned: "accepted with a warning", Refused: "rejected"}[f.Answer]
 	if f.Unless.holds == nil {
 		return answer
 	}
 	answer += ", unless " + f.Unless.Says
 	if f.Never.holds != nil {
-		answer += "; refused if " + f.Never.Says
+		answer += "; rejected if " + f.Never.Says
 	}
 	return answer
 }
 
-// Note is something that a node's log has to say about its settings.
+// Note is a log message about the node's settings.
 type Note struct {
 	Level slog.Level
 	Text  string
 }
 
-// sayNotes logs notes, but for those that were said before.
+// logNotes logs the notes that are not in before.
 func sayNotes(log *slog.Logger, notes, before []Note) {
 	for _, n := range notes {
 		if !slices.Contains(before, n) {
@@ -174,7 +175,8 @@ func sayNotes(log *slog.Logger, notes, before []Note) {
 	}
 }
 
-// judge finds what is to be said about foreign settings, once o has all others. One that is refused is an error.
+// checkCompatSettings returns log notes for the given Kafka-only and RocketMQ-only settings, or an error if one is
+// rejected. All other settings must already be applied to o.
 func judge(given []GivenSetting, o *Options) (notes []Note, err error) {
 	var passed []string
 	warned := map[*Foreign][]string{}
@@ -194,12 +196,12 @@ func judge(given []GivenSetting, o *Options) (notes []Note, err error) {
 		}
 	}
 	for _, f := range order {
-		notes = append(notes, Note{slog.LevelWarn, "without effect here: " + strings.Join(warned[f], ", ") + ". " + f.Doc})
+		notes = append(notes, Note{slog.LevelWarn, "unsupported settings ignored: " + strings.Join(warned[f], ", ") + ". " + f.Doc})
 	}
 	if len(passed) > 0 {
-		slices.Sort(passed) // they come from several places
-		notes = append(notes, Note{slog.LevelInfo, "settings of Kafka or RocketMQ that change nothing here: " + strings.Join(passed, ", ") +
-			". duolog config explain NAME says why"})
+		slices.Sort(passed) // they come from several sources
+		notes = append(notes, Note{slog.LevelInfo, "ignoring Kafka and RocketMQ settings that do not apply: " + strings.Join(passed, ", ") +
+			". Run duolog config explain NAME for details"})
 	}
 	return notes, nil
 }

@@ -11,18 +11,18 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A forwarded command: the shard's number (4 bytes), the command's kind and version, its body. The answer is a byte and, if it
-// says refused, a sentence.
+// A forwarded command consists of the shard id (4 bytes), the command's kind and version, and its body. The response is
+// a status byte, followed by an error message if the status is forwardRejected.
 const forwardHead = 4 + 1 + 1
 
 const (
 	forwardStored  = 0
 	forwardNotLed  = 1 // not stored: this node does not lead the shard
-	forwardUnknown = 2 // it may or may not be stored
+	forwardUnknown = 2 // the outcome is unknown
 	forwardRefused = 3
 )
 
-// forward returns what a shard's replica here uses to reach its leader.
+// forward returns the function with which a local replica forwards commands to its shard's leader.
 func (s *shards) forward(id image.ShardID) rocketcore.Forward {
 	return func(ctx context.Context, kind, version uint8, body []byte) error {
 		store, ok := s.store(id)
@@ -32,7 +32,7 @@ func (s *shards) forward(id image.ShardID) rocketcore.Forward {
 		replica, _ := store.Log().Leader()
 		leader := s.home(id, replica)
 		if leader == image.NoNode || leader == image.NodeID(s.b.opts.NodeID) {
-			return rocketcore.ErrNotLeader // not any more, or not yet
+			return rocketcore.ErrNotLeader // leadership is changing
 		}
 		request := append(binary.LittleEndian.AppendUint32(nil, uint32(id)), kind, version)
 		answer, err := s.b.peers.mesh.Call(ctx, int32(leader), serviceShard, false, append(request, body...))
@@ -46,16 +46,16 @@ func (s *shards) forward(id image.ShardID) rocketcore.Forward {
 		case answer[0] == forwardNotLed:
 			return rocketcore.ErrNotLeader
 		case answer[0] == forwardRefused:
-			return fmt.Errorf("the shard refuses the command: %s", answer[1:])
+			return fmt.Errorf("shard leader rejected the command: %s", answer[1:])
 		}
 		return nil
 	}
 }
 
-// answerForward stores a command for another node's replica.
+// handleForward stores a command forwarded by another node's replica.
 func (s *shards) answerForward(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) < forwardHead {
-		return nil, errors.New("the command is cut off")
+		return nil, errors.New("forwarded command is truncated")
 	}
 	store, ok := s.store(image.ShardID(binary.LittleEndian.Uint32(body)))
 	if !ok {

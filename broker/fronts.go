@@ -12,17 +12,17 @@ import (
 	"github.com/duolog/duolog/rocketcompat/grpcapi"
 )
 
-// fronts are the protocols' meanings, and what the listeners give their connections to.
+// fronts holds the protocol front ends, to which the listeners pass their connections.
 type fronts struct {
 	kafka, remoting wire.Handler
-	groups          *kafkacompat.Front // coordinates groups, besides serving
+	groups          *kafkacompat.Front // also hosts the group coordinators
 	rocket          *rocketcompat.Front
 	grpc            *grpcapi.Server
 	clients         *clientLists
 	leaders         *leader.Services
 }
 
-// kafka says how the Kafka front serves.
+// kafka returns the options of the Kafka front.
 func (o Options) kafka() kafkacompat.Options {
 	k := kafkacompat.Options{
 		NoAutoCreate: o.NoKafkaAutoCreate, NoDeleteTopics: o.NoDeleteTopics, Partitions: o.Partitions, Topics: o.topicDefaults(),
@@ -30,20 +30,20 @@ func (o Options) kafka() kafkacompat.Options {
 		FetchSessions: o.FetchSessions, ReadLeaders: o.ReadLeaders, SlowAfter: o.SlowRequest, Logins: o.logins(),
 		ParseFilter: func(expression string) (kafkacompat.Filter, error) { return rocketcompat.ParseRecordFilter(expression) },
 	}
-	k.DelayLevels, _ = o.delayLevels() // validate has parsed them
+	k.DelayLevels, _ = o.delayLevels() // already validated
 	allowance(o.MemoryBytes).kafka(&k)
 	k.MaxFetchBytes = min(k.MaxFetchBytes, o.FetchBytes)
 	return k
 }
 
-// rocket says how the RocketMQ front serves.
+// rocket returns the options of the RocketMQ front.
 func (o Options) rocket() rocketcompat.Options {
 	r := rocketcompat.DefaultOptions()
 	r.ClusterName, r.AutoCreate, r.DefaultQueues = o.ClusterName, !o.NoRocketMQAutoCreate, o.Queues
 	r.Topics = o.topicDefaults()
 	r.NoAutoCreateGroups, r.TraceOn = o.NoRocketMQAutoGroups, !o.NoRocketMQTraces
 	r.TraceTopic, r.LockExpiry, r.PullMessages = !o.NoTraceTopic, o.LockExpiry, o.PullMessages
-	r.DelayLevels, _ = o.delayLevels() // validate has parsed them
+	r.DelayLevels, _ = o.delayLevels() // already validated
 	r.NoOrderRoutes, r.ColdReads = o.NoOrderRoutes, o.ColdReads
 	t := o.Transactions
 	r.TransactionTimeout, r.TransactionInterval, r.TransactionChecks = t.Timeout, t.Interval, t.Checks
@@ -51,7 +51,7 @@ func (o Options) rocket() rocketcompat.Options {
 	return r
 }
 
-// kafkaOptions say how the Kafka front serves on this node.
+// kafkaOptions returns the Kafka front's options, including this node's dependencies.
 func (b *Broker) kafkaOptions(clients *clientLists, leaders *leader.Services) kafkacompat.Options {
 	o := b.now().kafka()
 	o.Settings, o.Nodes, o.Lending, o.Leaders, o.Logger, o.Metrics = b.settings, clients.nodes, clients.rocket, leaders, b.log, b.metrics
@@ -65,12 +65,12 @@ func (b *Broker) kafkaOptions(clients *clientLists, leaders *leader.Services) ka
 	return o
 }
 
-// configure lets both fronts go by what holds now.
+// configure applies the current settings to both fronts.
 func (f *fronts) configure(b *Broker) error {
 	return errors.Join(f.groups.Configure(b.kafkaOptions(f.clients, f.leaders)), f.rocket.Configure(b.now().rocket()))
 }
 
-// newFronts makes both fronts. They find everything else through node.
+// newFronts creates both fronts. They access the rest of the broker through node.
 func newFronts(b *Broker) (*fronts, error) {
 	leaders := newLeaders(b)
 	locks := newLockKeeper(b, leaders)
@@ -116,8 +116,8 @@ func newFronts(b *Broker) (*fronts, error) {
 	return f, nil
 }
 
-// kafkaOrTools serves a connection to a listener for Kafka's clients, by which our own tools may come for what only RocketMQ's protocol has. Where clients
-// have to log in, both do so first.
+// kafkaOrTools serves a connection to a Kafka listener. duolog's own tools can switch it to the RocketMQ protocol for
+// requests that Kafka lacks. If the listener requires authentication, that happens first in both cases.
 func (f *fronts) kafkaOrTools(c *wire.Conn) error {
 	if err := f.groups.LogIn(c); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (f *fronts) kafkaOrTools(c *wire.Conn) error {
 	return f.kafka(c)
 }
 
-// close ends what the fronts do by themselves, after the listeners are closed.
+// close stops the fronts' background work. The listeners must already be closed.
 func (f *fronts) close() error {
 	f.grpc.Close()
 	f.groups.Close()

@@ -13,31 +13,32 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Coordinators gather the clients that RocketMQ's front has on every node, and that front follows the coordinators. Both ask by serviceClientLists.
+// Coordinators collect the clients of every node's RocketMQ front, and each front follows the coordinators' merged
+// lists. Both directions use serviceClientLists.
 
-// listRequest asks for what has changed in a list of clients that take part in groups of a shard.
+// listRequest requests the changes to a list of the clients in a shard's groups.
 type listRequest struct {
 	Shard image.ShardID `json:"shard"`
-	// Gathered asks for the list of the shard's coordinator; otherwise it is that of the clients of the node that is asked.
+	// Gathered requests the coordinator's merged list instead of the receiving node's own clients.
 	Gathered bool        `json:"gathered,omitempty"`
 	After    group.Place `json:"after"`
 }
 
-// clientLists finds lists of clients, on whichever node.
+// clientLists fetches client lists from any node.
 type clientLists struct {
 	b      *Broker
 	rocket *rocketcompat.Front
-	kafka  *kafkacompat.Front // has the coordinators
+	kafka  *kafkacompat.Front // hosts the coordinators
 }
 
-// here answers a request with what this node knows.
+// handleLocal handles a request from this node's state.
 func (l *clientLists) here(ctx context.Context, r *listRequest) (group.Changes, error) {
 	if !r.Gathered {
 		return l.rocket.ListedClients(ctx, r.Shard, r.After)
 	}
 	host, err := l.kafka.Coordinator(r.Shard)
 	if err == nil && l.rocket.HasOldPeers() {
-		err = errors.New("nodes of an older release don't tell the coordinator of their clients")
+		err = errors.New("nodes running a build before 0.1.0 do not report their clients to the coordinator")
 	}
 	if err != nil {
 		return group.Changes{}, err
@@ -45,7 +46,7 @@ func (l *clientLists) here(ctx context.Context, r *listRequest) (group.Changes, 
 	return host.Clients(ctx, r.After)
 }
 
-// ask has another node answer a request, or this one.
+// fetch sends a request to a node, which may be this one.
 func (l *clientLists) ask(ctx context.Context, to image.NodeID, r *listRequest) (changes group.Changes, err error) {
 	ctx, cancel := context.WithTimeout(ctx, group.FollowTimeout)
 	defer cancel()
@@ -53,7 +54,7 @@ func (l *clientLists) ask(ctx context.Context, to image.NodeID, r *listRequest) 
 		return l.here(ctx, r)
 	}
 	if l.b.peers == nil {
-		return changes, fmt.Errorf("node %d is not this one, which is alone", to)
+		return changes, fmt.Errorf("cannot reach node %d: this node has no peers", to)
 	}
 	request, err := json.Marshal(r)
 	if err != nil {
@@ -66,7 +67,7 @@ func (l *clientLists) ask(ctx context.Context, to image.NodeID, r *listRequest) 
 	return changes, json.Unmarshal(answer, &changes)
 }
 
-// serve answers the requests of other nodes.
+// serve handles requests from other nodes.
 func (l *clientLists) serve(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	var r listRequest
 	if err := json.Unmarshal(body, &r); err != nil {
@@ -79,13 +80,13 @@ func (l *clientLists) serve(ctx context.Context, _ peer.Identity, body []byte) (
 	return json.Marshal(changes)
 }
 
-// rocketPeers are the other nodes as RocketMQ's front reaches them.
+// rocketPeers gives the RocketMQ front access to the other nodes.
 type rocketPeers struct {
 	*peers
 	lists *clientLists
 }
 
-// Clients asks a shard's coordinator, which is the shard's leader.
+// Clients queries a shard's coordinator, which runs on the shard's leader.
 func (r rocketPeers) Clients(ctx context.Context, shard image.ShardID, after group.Place) (group.Changes, error) {
 	s, ok := node{r.b}.Image().Shard(shard)
 	if !ok || s.Leader == image.NoNode {
@@ -94,7 +95,7 @@ func (r rocketPeers) Clients(ctx context.Context, shard image.ShardID, after gro
 	return r.lists.ask(ctx, s.Leader, &listRequest{Shard: shard, Gathered: true, After: after})
 }
 
-// nodes are the nodes whose clients the coordinator of a shard gathers.
+// nodes returns the nodes whose clients a shard's coordinator collects.
 func (l *clientLists) nodes(shard image.ShardID) group.Nodes { return coordinated{l, shard} }
 
 type coordinated struct {

@@ -15,11 +15,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// lockKeeper is the way of RocketMQ's front to the coordinators, which keep the queue locks of their groups.
+// lockRouter routes the RocketMQ front's queue lock requests to the group coordinators, which store the locks.
 type lockKeeper struct {
 	b       *Broker
 	service *leader.Service[lockRequest, lockAnswer]
-	kafka   atomic.Pointer[kafkacompat.Front] // has the coordinators
+	kafka   atomic.Pointer[kafkacompat.Front] // hosts the coordinators
 }
 
 func newLockKeeper(b *Broker, leaders *leader.Services) *lockKeeper {
@@ -32,23 +32,24 @@ func newLockKeeper(b *Broker, leaders *leader.Services) *lockKeeper {
 type lockRequest struct {
 	Group string `json:"group"`
 	Read  bool   `json:"read,omitempty"`
-	Locks []byte `json:"locks"` // as they are stored
+	Locks []byte `json:"locks"` // in stored encoding
 }
 
-// lockAnswer has the locks, or says why the coordinator will never take the request.
+// lockResponse contains the locks, or the reason why the coordinator rejected the request permanently.
 type lockAnswer struct {
 	Locks   []byte `json:"locks,omitempty"`
 	Refused string `json:"refused,omitempty"`
 }
 
 const (
-	// lockTimeout bounds the wait for one coordinator: if it hangs, there is another one soon.
+	// lockTimeout limits the wait for one coordinator; a hung coordinator is soon replaced.
 	lockTimeout = time.Second
-	// lockPause is the time between two attempts to reach one.
+	// lockRetryDelay is the delay between attempts to reach a coordinator.
 	lockPause = 100 * time.Millisecond
 )
 
-// AskLocks asks the leader of the shard that coordinates a group, and whoever leads it next, until ctx ends. A request may arrive twice: it has a number.
+// AskLocks sends a request to the leader of the shard that coordinates a group, and retries across leader changes until
+// ctx is done. Duplicate delivery is safe, because a request has a sequence number.
 func (k *lockKeeper) AskLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
 	request := &lockRequest{Group: name, Read: r.Read, Locks: r.Encode()}
 	for {
@@ -64,12 +65,12 @@ func (k *lockKeeper) AskLocks(ctx context.Context, name string, r *group.LockReq
 		select {
 		case <-time.After(lockPause):
 		case <-ctx.Done():
-			return nil, fmt.Errorf("the coordinator of group %.100q: %w", name, err)
+			return nil, fmt.Errorf("coordinator of group %.100q: %w", name, err)
 		}
 	}
 }
 
-// here lets the coordinator on this node answer. After an error the request may be made again.
+// handleLocal passes a request to the local coordinator. The request can be retried after an error.
 func (k *lockKeeper) here(ctx context.Context, coordinator image.ShardID, r *lockRequest) (answer lockAnswer, err error) {
 	front := k.kafka.Load()
 	if front == nil {

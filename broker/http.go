@@ -21,38 +21,38 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Bounds of the HTTP listener.
+// Limits of the HTTP listener.
 const (
 	maxHTTPConnections = 256
-	maxHTTPStreams     = 8 // requests of one HTTP/2 connection at a time
+	maxHTTPStreams     = 8 // concurrent requests per HTTP/2 connection
 	maxHTTPHeaderBytes = 16 << 10
 	httpTimeout        = 10 * time.Second
 	httpIdleTimeout    = time.Minute
 	profileTimeout     = 2 * time.Minute
 )
 
-// health is what /healthz and /readyz answer from.
+// health is the state behind /healthz and /readyz.
 type health struct {
 	began time.Time
 
-	mu      sync.Mutex    // guards the rest
-	doing   string        // what the start is busy with; empty: ready
-	far     func() string // how far that is; may be nil
+	mu      sync.Mutex    // guards the fields below
+	doing   string        // the current startup or shutdown phase; empty: ready
+	far     func() string // describes the progress of the phase; may be nil
 	failure error
-	lacks   func() string // what the node does without, although it serves; may be nil
-	awaits  func() string // what others must wait for before they rely on this node, although it serves; may be nil
+	lacks   func() string // describes why the serving node is degraded; may be nil
+	awaits  func() string // describes why other nodes cannot rely on the serving node yet; may be nil
 }
 
 func newHealth() *health { return &health{began: time.Now(), doing: "starting"} }
 
-// say tells what keeps the node from being ready.
+// setPhase records the phase that keeps the node from being ready.
 func (h *health) say(doing string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.doing, h.far = doing, nil
 }
 
-// recovers tells that a shard's log is being opened.
+// setRecovering records that a shard's log is being opened.
 func (h *health) recovers(shard string, progress func() raftlog.Recovery) {
 	began := time.Now()
 	h.mu.Lock()
@@ -61,7 +61,8 @@ func (h *health) recovers(shard string, progress func() raftlog.Recovery) {
 	h.far = func() string { return recovered(progress(), time.Since(began)) }
 }
 
-// recovered says how far the recovery of a log is, and how long the rest may take; "" if there is nothing to recover.
+// recoveryProgress describes the progress of a log's recovery and the estimated time left, or returns "" if there is
+// nothing to recover.
 func recovered(p raftlog.Recovery, took time.Duration) string {
 	done, all, what := p.Checked, p.Bytes, fmt.Sprintf("%.1f GiB checked", float64(p.Bytes)/(1<<30))
 	if p.Entries > 0 {
@@ -97,21 +98,21 @@ func (h *health) state() (doing string, failure error) {
 	return doing, failure
 }
 
-// without sets what tells of a node that serves and lacks something all the same.
+// setDegradedCheck sets the function that describes why a serving node is degraded.
 func (h *health) without(lacks func() string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.lacks = lacks
 }
 
-// until sets what tells of a node that serves and should not be relied on yet.
+// setReadinessCheck sets the function that describes why a serving node cannot be relied on yet.
 func (h *health) until(awaits func() string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.awaits = awaits
 }
 
-// told asks one of the functions that tell something, which may not be set yet.
+// runCheck calls one of the check functions. It returns "" if the function is not set yet.
 func (h *health) told(which *func() string) string {
 	h.mu.Lock()
 	tell := *which
@@ -122,7 +123,7 @@ func (h *health) told(which *func() string) string {
 	return tell()
 }
 
-// serveHealthz: the process is alive and has not failed; a supervisor should restart it otherwise.
+// serveHealthz reports whether the process is alive and has not failed. A supervisor should restart it otherwise.
 func (h *health) serveHealthz(w http.ResponseWriter, _ *http.Request) {
 	if _, failure := h.state(); failure != nil {
 		answer(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
@@ -135,11 +136,12 @@ func (h *health) serveHealthz(w http.ResponseWriter, _ *http.Request) {
 	answer(w, http.StatusOK, text)
 }
 
-// servesClients is the query of /readyz for who only wants to know whether this node serves clients: a supervisor that restarts nodes
-// which are not ready must not do so because others are down, or while replicas are copied.
+// servesClients is the query parameter that makes /readyz report only whether this node serves clients. A supervisor
+// that restarts unready nodes must not do so because other nodes are down or replicas are catching up.
 const servesClients = "clients"
 
-// serveReadyz: clients are served, and another node may be stopped as far as this one is concerned.
+// serveReadyz reports whether the node serves clients and, as far as this node is concerned, another node can safely be
+// stopped.
 func (h *health) serveReadyz(w http.ResponseWriter, r *http.Request) {
 	doing, failure := h.state()
 	switch {
@@ -167,7 +169,7 @@ func (h *health) serveReadyz(w http.ResponseWriter, r *http.Request) {
 func answer(w http.ResponseWriter, code int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(code)
-	_, _ = fmt.Fprintln(w, text) // a client that is gone needs no answer
+	_, _ = fmt.Fprintln(w, text) // a disconnected client needs no response
 }
 
 // httpServer serves the HTTP listeners.
@@ -176,7 +178,7 @@ type httpServer struct {
 	serving sync.WaitGroup
 }
 
-// serveHTTP lets the HTTP listeners accept, long before the node is ready.
+// serveHTTP starts the HTTP listeners, long before the node is ready.
 func (b *Broker) serveHTTP() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", b.health.serveHealthz)
@@ -198,7 +200,7 @@ func (b *Broker) serveHTTP() {
 	mux.Handle("GET "+profiles+"trace", b.permitted(image.ClusterAction, b.profiling(pprof.Trace)))
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // for the answer to gRPC's clients
+	protocols.SetUnencryptedHTTP2(true) // so that gRPC clients can be sent an error
 	s := &httpServer{server: &http.Server{
 		Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxHTTPStreams},
 		Handler:  wire.RefuseGRPC(wire.GRPCAdvice(b.ports()), limitAnswers(mux)),
@@ -219,14 +221,14 @@ func (b *Broker) serveHTTP() {
 		}
 		s.serving.Go(func() {
 			if err := s.server.Serve(accepting); !errors.Is(err, http.ErrServerClosed) {
-				b.log.Error("the HTTP listener has stopped", "listener", d.Name, "err", err)
+				b.log.Error("HTTP listener stopped", "listener", d.Name, "err", err)
 			}
 		})
 	}
 	b.http = s
 }
 
-// httpAccepting lets requests know by which listener they came in, which is the value of cameIn in their contexts.
+// httpListener identifies the listener that accepted a request. The request's context holds it under listenerKey.
 type httpAccepting struct {
 	net.Listener
 	of *boundListener
@@ -234,7 +236,7 @@ type httpAccepting struct {
 
 type cameIn struct{}
 
-// httpComplaints writes to the node's log what the server says of broken connections.
+// httpErrorLog writes the HTTP server's connection errors to the node's log.
 type httpComplaints struct {
 	log   *slog.Logger
 	limit loglimit.Limit
@@ -242,36 +244,37 @@ type httpComplaints struct {
 
 func (c *httpComplaints) Write(line []byte) (int, error) {
 	if skipped, ok := c.limit.Allow(time.Now()); ok {
-		c.log.Warn("an HTTP connection has failed", "reason", strings.TrimSpace(string(line)), "failed_since_last_line", skipped)
+		c.log.Warn("HTTP connection failed", "reason", strings.TrimSpace(string(line)), "failed_since_last_line", skipped)
 	}
 	return len(line), nil
 }
 
-// profiles is where profiles are served.
+// profiles is the path prefix of the pprof endpoints.
 const profiles = "/debug/pprof/"
 
-// profiling serves profiles while http.profile.enable says so.
+// profiling serves profiles while http.profile.enable is true.
 func (b *Broker) profiling(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !b.now().Profiles {
-			answer(w, http.StatusNotFound, "profiles are off: duolog config set http.profile.enable=true")
+			answer(w, http.StatusNotFound, "profiling is disabled; enable it with duolog config set http.profile.enable=true")
 			return
 		}
 		serve(w, r)
 	}
 }
 
-// limitAnswers gives answers less time than profiles, which take as long as they were asked for.
+// withWriteTimeout sets a shorter write deadline for all responses except profiles, which take as long as the client
+// requests.
 func limitAnswers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, profiles) {
-			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpTimeout)) // else the server's own holds
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpTimeout)) // on error, the server's timeout applies
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// close ends the server and all its connections.
+// close stops the server and closes all its connections.
 func (s *httpServer) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -283,7 +286,7 @@ func (s *httpServer) close() error {
 	return err
 }
 
-// boundedListener accepts while fewer connections are open than room has places.
+// boundedListener limits the number of open connections to the capacity of slots.
 type boundedListener struct {
 	net.Listener
 	room   chan struct{}

@@ -12,18 +12,19 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Whoever brings the settings of a Kafka broker names no HTTP listener, and wants to know all the same how the node is.
+// isHTTP reports whether l is an HTTP listener. A Kafka broker's configuration has none, so one is added by default for
+// health checks.
 
 func isHTTP(l Listener) bool { return l.Protocol == HTTP }
 
-// settleHTTP gives options the HTTP listener that a node has by default if nobody names one, or takes it away if nobody wants it.
+// resolveHTTPListener adds the default HTTP listener if none is configured, or removes it if http.enable is false.
 func (o *Options) settleHTTP(given []GivenSetting, chosen map[*Setting]GivenSetting) error {
 	listeners, _, _ := FindSetting("listeners")
 	named, isNamed := chosen[listeners]
 	isNamed = isNamed && !named.Fallback && slices.ContainsFunc(o.Listeners, isHTTP)
 	switch {
 	case isNamed && o.NoHTTP:
-		return fmt.Errorf("http.enable is false, %s, and listeners, %s, names an HTTP listener: give one of the two", o.Given["http.enable"], named.Place)
+		return fmt.Errorf("http.enable is false (%s), but listeners (%s) includes an HTTP listener: remove one of the two", o.Given["http.enable"], named.Place)
 	case isNamed:
 		return nil
 	}
@@ -34,12 +35,12 @@ func (o *Options) settleHTTP(given []GivenSetting, chosen map[*Setting]GivenSett
 	return nil
 }
 
-// defaultHTTP is the HTTP listener of the defaults, which are those of whoever built the image, if there are some.
+// defaultHTTP returns the default HTTP listener. A container image's fallback settings override the built-in default.
 func defaultHTTP(given []GivenSetting) (Listener, bool) {
 	o := Options{Listeners: DefaultListeners()}
 	for _, a := range given {
 		if s, _, ok := FindSetting(a.Name); ok && s.Name == "listeners" && a.Fallback {
-			_ = s.field.set(&o, a.Value) // what is wrong with it is said when it is set
+			_ = s.field.set(&o, a.Value) // errors are reported when the setting is applied
 		}
 	}
 	i := slices.IndexFunc(o.Listeners, isHTTP)
@@ -50,14 +51,14 @@ func defaultHTTP(given []GivenSetting) (Listener, bool) {
 	return o.Listeners[i], true
 }
 
-// httpFile is the file of a data directory that says where its running node is asked how it is: `duolog health` knows the directory, and not
-// which port was free.
+// httpFile is the file in the data directory that holds the running node's HTTP address. `duolog health` knows the
+// directory, but not which port was free.
 const httpFile = "http.address"
 
-// maxAddressBytes bounds what is read of such a file.
+// maxAddressBytes limits how much of httpFile is read.
 const maxAddressBytes = 512
 
-// noteHTTP writes the file, or removes that of an earlier start. The node does without it if it has to.
+// writeHTTPFile writes httpFile, or removes a stale one. A failure is not fatal.
 func (b *Broker) noteHTTP() {
 	d := b.listener(HTTP)
 	if d == nil {
@@ -70,11 +71,12 @@ func (b *Broker) noteHTTP() {
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		b.log.Warn("duolog health has to be told where this node is asked (--http)", "err", err)
+		b.log.Warn("cannot write the HTTP address file; duolog health will need --http", "err", err)
 	}
 }
 
-// LocalURL is where programs of the same machine reach an HTTP listener that is bound to a port: host:port, with https:// before it where it speaks TLS.
+// LocalURL returns the local address of an HTTP listener bound to port: host:port, prefixed with https:// if the
+// listener uses TLS.
 func (l Listener) LocalURL(port int) string {
 	host, scheme := l.Host, ""
 	if isWildcard(host) {
@@ -89,10 +91,10 @@ func (l Listener) LocalURL(port int) string {
 const https = "https://"
 
 func (b *Broker) forgetHTTP() {
-	_ = b.opts.FS.Remove(path.Join(b.opts.DataDir, httpFile)) // what stays leads nowhere
+	_ = b.opts.FS.Remove(path.Join(b.opts.DataDir, httpFile)) // a stale file is harmless
 }
 
-// HTTPAddress is where the node answers HTTP that runs in a data directory, as far as it has said so.
+// HTTPAddress returns the HTTP address recorded by the node that runs in a data directory.
 func HTTPAddress(fs vfs.FS, dir string) (string, bool) {
 	text, err := vfs.ReadFile(fs, path.Join(dir, httpFile), maxAddressBytes)
 	if err != nil {

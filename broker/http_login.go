@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Caller is who sends an HTTP request.
+// Caller identifies the sender of an HTTP request.
 type Caller struct {
 	Principal     string
 	Remote, Local netip.AddrPort
@@ -28,28 +28,29 @@ func (c Caller) client() authorizer.Client {
 	return authorizer.Client{Principal: c.Principal, Address: c.Remote.Addr(), Listener: image.APIListener}
 }
 
-// Login is a password or a token that was accepted.
+// Login is a session authenticated by a password or a token.
 type Login struct {
 	Principal string
 	ends      time.Time
-	user      string            // of a password
+	user      string            // set for password authentication
 	password  [sha256.Size]byte // see passwordOf
 }
 
-// maxLogin is how long a login holds at most.
+// maxLogin is the maximum lifetime of a Login.
 const maxLogin = 12 * time.Hour
 
 func listenerOf(r *http.Request) *boundListener { return r.Context().Value(cameIn{}).(*boundListener) }
 
 func anonymous(r *http.Request) Caller {
 	parse := func(address string) netip.AddrPort {
-		a, _ := netip.ParseAddrPort(address) // net/http has written it
+		a, _ := netip.ParseAddrPort(address) // formatted by net/http
 		return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 	}
 	return Caller{wire.Anonymous, parse(r.RemoteAddr), parse(fmt.Sprint(r.Context().Value(http.LocalAddrContextKey)))}
 }
 
-// identify goes by the Authorization header, else by the client's certificate. Whom the API does not serve can't try passwords at /metrics either.
+// identify authenticates a request by its Authorization header, or else by the client certificate. The header is
+// ignored for sources that the API does not serve, so that they cannot guess passwords at /metrics.
 func (b *Broker) identify(r *http.Request) (c Caller, err error) {
 	c = anonymous(r)
 	if header := r.Header.Get("Authorization"); header != "" && b.now().apiReaches(r) {
@@ -70,17 +71,18 @@ func (b *Broker) identify(r *http.Request) (c Caller, err error) {
 	return c, nil
 }
 
-// LogIn checks a token or, without one, a user's password.
+// LogIn verifies a token or, if there is none, a user's password.
 func (a *API) LogIn(r *http.Request, user, password, token string) (Login, error) {
 	return a.b.logIn(r, user, password, token)
 }
 
-// Holds says whether a login is still good. It ends with its time, its token, its user and its password.
+// SessionValid reports whether a session is still valid. It becomes invalid when it or its token expires, its user is
+// deleted, or the password changes.
 func (a *API) Holds(l *Login) bool {
 	return time.Now().Before(l.ends) && (l.user == "" || a.b.passwordOf(l.user) == l.password)
 }
 
-// logIn tells the log why a login fails, and the client only that it does.
+// logIn authenticates a client. The reason for a failure is logged but not returned to the client.
 func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, err error) {
 	o := b.now()
 	l.ends = time.Now().Add(min(cmp.Or(max(o.Logins.Session, 0), maxLogin), maxLogin))
@@ -98,18 +100,18 @@ func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, 
 		return l, nil
 	}
 	if skipped, ok := b.failedLogins.Allow(time.Now()); ok {
-		b.log.Warn("a login by HTTP has failed", "client", r.RemoteAddr, "reason", err, "failed_since_last_line", skipped)
+		b.log.Warn("HTTP authentication failed", "client", r.RemoteAddr, "reason", err, "failed_since_last_line", skipped)
 	}
 	select {
 	case <-time.After(o.Logins.Delay):
 	case <-r.Context().Done():
 	}
-	return Login{}, fmt.Errorf("%w: the user, the password or the token is not accepted", ErrLoginFailed)
+	return Login{}, fmt.Errorf("%w: invalid user name, password or token", ErrLoginFailed)
 }
 
 func (b *Broker) checkPassword(o *Options, user, password string) error {
 	if !o.takesPasswords() {
-		return errors.New("all other listeners ask for a certificate or a token; http.api.access=login takes passwords all the same")
+		return errors.New("password authentication is disabled because all other listeners require a certificate or token; set http.api.access=login to allow it")
 	}
 	b.hashing.Lock()
 	defer b.hashing.Unlock()
@@ -117,7 +119,8 @@ func (b *Broker) checkPassword(o *Options, user, password string) error {
 	return err
 }
 
-// takesPasswords is false where a password would be a weaker way in than any other listener has, unless the operator has opened the API.
+// acceptsPasswords is false if a password would be weaker than the authentication of every other listener, unless the
+// operator has opened the API.
 func (o *Options) takesPasswords() bool {
 	return o.APIAccess == accessLogin || o.APIAccess == accessOpen || slices.ContainsFunc(o.Listeners, func(l Listener) bool {
 		byPassword := l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer && (!l.TLS || o.tlsOf(l).ClientAuth != ownCertificate)
@@ -125,9 +128,9 @@ func (o *Options) takesPasswords() bool {
 	})
 }
 
-// checkToken takes the tokens that any listener takes.
+// checkToken accepts a token that any listener would accept.
 func (b *Broker) checkToken(o *Options, token string) (user string, ends time.Time, err error) {
-	err = errors.New("no listener takes tokens (sasl.enabled.mechanisms)")
+	err = errors.New("no listener accepts tokens (sasl.enabled.mechanisms)")
 	for _, l := range o.Listeners {
 		if with := o.loginsOf(l); err != nil && l.SASL && slices.Contains(split(with.Mechanisms), sasl.OAuthBearer) {
 			user, ends, err = b.checker(with.Tokens).User(token)
@@ -143,7 +146,7 @@ func (b *Broker) credential(user string, m scram.Mechanism) (scram.Credential, b
 	return scram.Credential{}, false
 }
 
-// passwordOf is a fingerprint that changes with a user's password.
+// passwordOf returns a fingerprint that changes with a user's password.
 func (b *Broker) passwordOf(user string) [sha256.Size]byte {
 	short, _ := b.credential(user, scram.SHA256)
 	long, _ := b.credential(user, scram.SHA512)

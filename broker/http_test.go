@@ -55,7 +55,7 @@ func halfChecked() raftlog.Recovery {
 
 func halfApplied() raftlog.Recovery { return raftlog.Recovery{Applied: 450, Entries: 900} }
 
-// TestRecoveryIsTold: a log that has to be checked and applied says how much there is, and that it is done.
+// A log that must be verified and replayed reports its progress and its completion.
 func TestRecoveryIsTold(t *testing.T) {
 	fs := vfs.NewFault(1)
 	b := open(t, testOptions(fs))
@@ -72,7 +72,7 @@ func TestRecoveryIsTold(t *testing.T) {
 	}
 }
 
-// TestGRPCOnTheHTTPListener: who tries the HTTP port with a gRPC client is told what to use, and others may speak HTTP/2.
+// A gRPC client on the HTTP port gets an error that names the right port, and other clients can use HTTP/2.
 func TestGRPCOnTheHTTPListener(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	address := ""

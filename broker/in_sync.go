@@ -12,24 +12,24 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A shard's leader knows how far its followers are. It tells the metadata quorum which of them are in sync, whenever that changes, so that
-// every node can answer for the shard.
+// A shard's leader tracks its followers' progress. It reports every change of the in-sync set to the metadata quorum,
+// so that any node can describe the shard.
 
 const (
-	// inSyncInterval is the time between two looks at the followers, and so the least between two reports about a shard.
+	// inSyncInterval is the interval between follower checks, and so the minimum interval between reports for a shard.
 	inSyncInterval = 500 * time.Millisecond
-	// inSyncLag is how old may be what a replica lacks that is in sync: Kafka's replica.lag.time.max.ms. It is also how long a replica
-	// is in sync at least before it can be told to be behind once more.
+	// inSyncLag is the maximum lag of an in-sync replica, like Kafka's replica.lag.time.max.ms. It is also the minimum
+	// time that a replica stays in sync before it can be reported as lagging again.
 	inSyncLag = 3 * time.Second
 )
 
-// reportInSync tells the quorum which of the shard's replicas are in sync.
+// reportInSync reports the shard's in-sync replicas to the quorum.
 func (l *leadership) reportInSync(ctx context.Context) {
 	var f *followers
 	for range ticks.Every(ctx, inSyncInterval) {
 		shard, ok := l.b.meta.Image().Shard(l.id)
 		if !ok || len(shard.Replicas) < 2 || shard.Leader != l.b.id() || shard.Term != int64(l.term) {
-			f = nil // who leads is reported first
+			f = nil // the leader must be reported first
 			continue
 		}
 		if f == nil {
@@ -40,7 +40,7 @@ func (l *leadership) reportInSync(ctx context.Context) {
 			continue
 		}
 		if err := l.reportBehind(ctx, shard, behind); err != nil && ctx.Err() == nil {
-			l.notReported("the replicas in sync could not be reported", l.id, err)
+			l.notReported("failed to report in-sync replicas", l.id, err)
 		}
 	}
 }
@@ -51,8 +51,8 @@ func (l *leadership) reportBehind(ctx context.Context, shard *image.Shard, behin
 	return l.b.meta.ReportInSync(ctx, shard.ID, shard.Term, behind)
 }
 
-// catchingUp names the shards of which this node's replica is not in sync, "" if there is none: until it is, no other node that has one
-// may be stopped.
+// catchingUp describes the shards whose local replica is out of sync, or returns "" if there are none. Until they catch
+// up, no other node with a replica of them may be stopped.
 func (s *shards) catchingUp() string {
 	var names []string
 	for shard := range s.b.meta.Image().Shards() {
@@ -60,7 +60,7 @@ func (s *shards) catchingUp() string {
 		switch store, open := s.store(shard.ID); {
 		case !ours:
 		case open && store.Log().Fork() != nil:
-			names = append(names, shard.Name+" (whose leader has another log)")
+			names = append(names, shard.Name+" (log diverged from the leader's)")
 		case !open || shard.Lags(replica):
 			names = append(names, shard.Name)
 		}
@@ -68,22 +68,23 @@ func (s *shards) catchingUp() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return "this node has yet to copy what it lacks of " + strings.Join(names, ", ") + "; don't stop another node meanwhile"
+	return "this node is still catching up on " + strings.Join(names, ", ") + "; do not stop another node yet"
 }
 
-// followers is how a shard's replicas have kept up since this node leads it.
+// followers tracks the progress of a shard's replicas since this node became leader.
 type followers struct {
 	by map[uint64]*follower // by raft id
 }
 
-// follower is one of them.
+// follower is the progress of one replica.
 type follower struct {
-	had    time.Time     // it has all that was committed then; zero: that is not known
-	wanted raftlog.Index // what was committed when asked
+	had    time.Time     // the replica has every entry committed at this time; zero: unknown
+	wanted raftlog.Index // the commit index at targetAt
 	asked  time.Time
 }
 
-// newFollowers goes on from what the leader before has told: its followers get the time to show that they keep up.
+// newFollowers starts from the previous leader's report: replicas that were in sync get inSyncLag to prove that they
+// still are.
 func newFollowers(shard *image.Shard, now time.Time) *followers {
 	f := &followers{by: map[uint64]*follower{}}
 	for _, r := range shard.Replicas {
@@ -94,7 +95,7 @@ func newFollowers(shard *image.Shard, now time.Time) *followers {
 	return f
 }
 
-// behind looks at the followers and returns the raft ids of those that are not in sync, in the order of the shard's replicas.
+// behind returns the raft ids of the out-of-sync followers, in the order of the shard's replicas.
 func (f *followers) behind(shard *image.Shard, store *rocketcore.Store, now time.Time) []uint64 {
 	status, progress := store.Log().Status(), store.Log().Progress()
 	return f.judge(shard, status.Commit, func(id uint64) (raftlog.Index, bool) {
@@ -106,7 +107,8 @@ func (f *followers) behind(shard *image.Shard, store *rocketcore.Store, now time
 	}, now)
 }
 
-// judge is behind for what is committed, and for how far each replica is and whether it follows at all.
+// evaluate implements behind, given the commit index and a function that returns a replica's match index and whether it
+// is actively replicating.
 func (f *followers) judge(shard *image.Shard, commit raftlog.Index, has func(id uint64) (raftlog.Index, bool), now time.Time) (behind []uint64) {
 	for _, r := range shard.Replicas {
 		one := f.by[r.ID]

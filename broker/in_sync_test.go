@@ -15,7 +15,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestWhoIsInSync: a follower is in sync while what it lacks is young, however much is written, and comes back when it has all.
+// A follower is in sync while its missing entries are recent, however many are written, and returns to the in-sync set
+// when it has caught up.
 func TestWhoIsInSync(t *testing.T) {
 	shard := &image.Shard{Replicas: []image.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}, {Node: 3, ID: 7}}, Behind: []uint64{7}}
 	now := time.Now()
@@ -30,19 +31,19 @@ func TestWhoIsInSync(t *testing.T) {
 		two, new follower
 		behind   []uint64
 	}{
-		{0, 1000, follower{1000, true}, follower{0, false}, []uint64{7}},                                      // what the last leader said
-		{500 * time.Millisecond, 5000, follower{4000, true}, follower{100, true}, []uint64{7}},                // one is as far as it was then
-		{500 * time.Millisecond, 9000, follower{8000, true}, follower{900, true}, []uint64{7}},                // a long way for the other
-		{500 * time.Millisecond, 13000, follower{8000, true}, follower{13000, true}, nil},                     // it has all
-		{inSyncLag - time.Second, 14000, follower{8000, true}, follower{13500, true}, nil},                    // still young enough
-		{500 * time.Millisecond, 15000, follower{8000, true}, follower{15000, true}, []uint64{2}},             // too old
-		{500 * time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},                    // and back
-		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, true}, []uint64{2}},     // nothing is heard of it
-		{inSyncLag + time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},              // nor of anybody for a while
-		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, false}, []uint64{2, 7}}, // alone
-		{inSyncLag + time.Millisecond, 20000, follower{15000, true}, follower{20000, true}, []uint64{2}},      // one of them has what was written since
-		{inSyncLag + time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},              // the other, too
-		{500 * time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},                    // nothing is written
+		{0, 1000, follower{1000, true}, follower{0, false}, []uint64{7}},                                      // as reported by the previous leader
+		{500 * time.Millisecond, 5000, follower{4000, true}, follower{100, true}, []uint64{7}},                // replica 2 has reached the earlier commit index
+		{500 * time.Millisecond, 9000, follower{8000, true}, follower{900, true}, []uint64{7}},                // replica 7 is still far behind
+		{500 * time.Millisecond, 13000, follower{8000, true}, follower{13000, true}, nil},                     // replica 7 has caught up
+		{inSyncLag - time.Second, 14000, follower{8000, true}, follower{13500, true}, nil},                    // lag within the limit
+		{500 * time.Millisecond, 15000, follower{8000, true}, follower{15000, true}, []uint64{2}},             // lag exceeds the limit
+		{500 * time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},                    // caught up again
+		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, true}, []uint64{2}},     // replica 2 is inactive
+		{inSyncLag + time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},              // no check ran for a while
+		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, false}, []uint64{2, 7}}, // both are inactive
+		{inSyncLag + time.Millisecond, 20000, follower{15000, true}, follower{20000, true}, []uint64{2}},      // only replica 7 has the new entries
+		{inSyncLag + time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},              // replica 2 has them too
+		{500 * time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},                    // no writes
 	} {
 		now = now.Add(step.after)
 		got := f.judge(shard, step.commit, func(id uint64) (raftlog.Index, bool) {
@@ -60,8 +61,7 @@ func TestWhoIsInSync(t *testing.T) {
 	}
 }
 
-// TestAReplicaThatIsCopied: a node whose disk was replaced is not ready, and not in sync as any node tells it, until its replicas have
-// been copied.
+// A node with a replaced disk is not ready, and no node reports it as in sync, until its replicas have been copied.
 func TestAReplicaThatIsCopied(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
@@ -73,7 +73,7 @@ func TestAReplicaThatIsCopied(t *testing.T) {
 	}
 	must.OK(t, nodes[2].Close())
 	options[2].FS = vfs.NewMemory()
-	options[2].MoveBytesPerSecond = 128 << 10 // until it was seen
+	options[2].MoveBytesPerSecond = 128 << 10 // throttle until the test has observed the copy
 	nodes[2] = openTogether(t, options[2:])[0]
 	inSync := func(b *Broker) bool {
 		img := node{b}.Image()
@@ -102,14 +102,14 @@ func TestAReplicaThatIsCopied(t *testing.T) {
 	await(t, "the node is ready", func() bool { code, _ := readiness(nodes[2]); return code == 200 })
 }
 
-// readiness is what /readyz answers.
+// readiness returns the response of /readyz.
 func readiness(b *Broker) (int, string) {
 	w := httptest.NewRecorder()
 	b.health.serveReadyz(w, httptest.NewRequest("GET", "/readyz", nil))
 	return w.Code, w.Body.String()
 }
 
-// putBytes appends one record of a size at whatever node leads the queue.
+// putBytes appends one record of the given size on the node that leads the queue.
 func putBytes(t *testing.T, nodes []*Broker, topic *image.Topic, number, size int) {
 	t.Helper()
 	batch := message.Build([]message.Record{{Value: make([]byte, size), Timestamp: 1}}, message.BuildOptions{})

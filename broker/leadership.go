@@ -19,7 +19,7 @@ type leadership struct {
 	term  uint64
 }
 
-// leadOne does what a shard's leader has to do, whenever this node leads the shard, until ctx ends or the replica stops.
+// leadOne runs the leader's tasks whenever this node leads the shard, until ctx is done or the replica stops.
 func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcore.Store) {
 	select {
 	case <-s.ready:
@@ -27,7 +27,7 @@ func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcor
 		return
 	}
 	store.Lead(ctx, func(ctx context.Context, term uint64) {
-		s.again.Notify() // the leader before may have left queues to be opened or deleted
+		s.again.Notify() // the previous leader may have left queues to open or delete
 		l := &leadership{s, id, store, term}
 		tasks := []func(context.Context){l.report}
 		if s.b.peers != nil {
@@ -42,19 +42,19 @@ func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcor
 }
 
 const (
-	// reportTimeout bounds the wait for the metadata quorum, which may be without a leader itself.
+	// reportTimeout limits the wait for the metadata quorum, which may itself have no leader.
 	reportTimeout = 2 * time.Second
-	// reportRetry is the time until a report that was refused is tried again.
+	// reportRetry is the delay before a failed report is retried.
 	reportRetry = 50 * time.Millisecond
 )
 
-// report tells the quorum that this node leads the shard, whenever the image says otherwise.
+// report reports this node as the shard's leader whenever the image shows otherwise.
 func (l *leadership) report(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := l.b.meta.Changed(l.b.meta.Image().Version())
 		var again <-chan time.Time
 		if err := l.reportOnce(ctx); err != nil && ctx.Err() == nil {
-			l.notReported("the leader of a shard could not be reported", l.id, err)
+			l.notReported("failed to report shard leader", l.id, err)
 			again = time.After(reportRetry)
 		}
 		select {
@@ -75,7 +75,7 @@ func (l *leadership) reportOnce(ctx context.Context) error {
 	return l.b.meta.ReportLeader(ctx, l.id, l.b.id(), int64(l.term))
 }
 
-// reportAll tells the quorum which shards this node leads as it starts. It waits for the quorum as long as that is out of reach.
+// reportAll reports the shards that this node leads at startup. It waits while the quorum is unreachable.
 func (s *shards) reportAll(ctx context.Context) error {
 	for id, store := range *s.open.Load() {
 		for store.Log().Serving() {
@@ -87,13 +87,14 @@ func (s *shards) reportAll(ctx context.Context) error {
 			if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 				return err
 			}
-			s.b.log.Warn("the leader of a shard could not be reported; the start waits for the quorum", "shard", id, "err", err)
+			s.b.log.Warn("failed to report shard leader; startup is waiting for the metadata quorum", "shard", id, "err", err)
 		}
 	}
 	return nil
 }
 
-// notReported logs what the quorum was not told. While it is out of reach that happens all the time, and watchQuorum has said why.
+// logReportFailure logs a failed report. While the quorum is unreachable it logs at debug level, because every report
+// fails and watchQuorum has logged the cause.
 func (s *shards) notReported(what string, id image.ShardID, err error) {
 	level := slog.LevelWarn
 	if !s.b.meta.InTouch() {

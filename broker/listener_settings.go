@@ -11,19 +11,19 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 )
 
-// tlsWord and httpsWord are what the map of protocols calls Kafka's protocol and HTTP by TLS, and tlsWord a secured listener of nodes, too.
+// Protocol names in listener.security.protocol.map. protocolSSL also marks a controller listener that uses TLS.
 const (
 	tlsWord   = "SSL"
 	httpsWord = "HTTPS"
 
-	saslWord    = "SASL_PLAINTEXT" // Kafka's protocol for clients that log in
+	saslWord    = "SASL_PLAINTEXT" // Kafka with SASL authentication
 	saslTLSWord = "SASL_SSL"
 )
 
-// protocolNames are the names that need no entry in listener.security.protocol.map, because they say it themselves.
+// protocolNames are the listener names that imply their protocol and need no entry in listener.security.protocol.map.
 var protocolNames = []string{string(Kafka), tlsWord, saslWord, saslTLSWord, string(RocketMQ), string(NameServer), string(GRPC), string(HTTP), httpsWord, string(Controller)}
 
-// speak lets a listener speak a protocol, by its word in listener.security.protocol.map.
+// setProtocol sets a listener's protocol from its name in listener.security.protocol.map.
 func (l *Listener) speak(word string) {
 	l.Protocol, l.TLS, l.SASL = Protocol(word), false, false
 	switch word {
@@ -38,7 +38,7 @@ func (l *Listener) speak(word string) {
 	}
 }
 
-// Speaks is the word for what a listener speaks.
+// SecurityProtocol returns the listener's protocol as named in listener.security.protocol.map.
 func (l Listener) Speaks() string {
 	switch {
 	case l.TLS && l.SASL:
@@ -53,7 +53,8 @@ func (l Listener) Speaks() string {
 	return string(l.Protocol)
 }
 
-// forRocketMQ says that a listener is for clients of RocketMQ. They speak TLS as one of them wants it.
+// forRocketMQ reports whether a listener serves RocketMQ clients. On such a listener, each client chooses whether to
+// use TLS.
 func (l *Listener) forRocketMQ() bool {
 	return l.Protocol == RocketMQ || l.Protocol == NameServer || l.Protocol == GRPC
 }
@@ -68,7 +69,7 @@ func (e endpoint) String() string {
 	return e.name + "://" + net.JoinHostPort(e.host, strconv.Itoa(e.port))
 }
 
-// parseEndpoints reads a comma-separated list of NAME://host:port.
+// parseEndpoints parses a comma-separated list of NAME://host:port.
 func parseEndpoints(list string) ([]endpoint, error) {
 	var all []endpoint
 	for _, item := range split(list) {
@@ -82,24 +83,24 @@ func parseEndpoints(list string) ([]endpoint, error) {
 		}
 		port, err := strconv.ParseUint(portText, 10, 16)
 		if err != nil {
-			return nil, fmt.Errorf("%q has a port that is not a number from 0 to 65535", item)
+			return nil, fmt.Errorf("%q has an invalid port: must be a number from 0 to 65535", item)
 		}
 		if !isHost(host) {
-			return nil, fmt.Errorf("%q has a host that no name or address may be", item)
+			return nil, fmt.Errorf("%q has an invalid host", item)
 		}
 		name = strings.ToUpper(name)
 		if slices.ContainsFunc(all, func(e endpoint) bool { return e.name == name }) {
-			return nil, fmt.Errorf("%s is given twice", name)
+			return nil, fmt.Errorf("%s is listed twice", name)
 		}
 		all = append(all, endpoint{name, host, int(port)})
 	}
 	return all, nil
 }
 
-// isHost refuses what a comment at the end of a line makes of a host.
+// isHost rejects characters that indicate a trailing comment in the value.
 func isHost(host string) bool { return !strings.ContainsAny(host, " \t#/") }
 
-// split cuts a comma-separated list and drops what is empty.
+// split splits a comma-separated list and drops empty items.
 func split(list string) []string {
 	var items []string
 	for item := range strings.SplitSeq(list, ",") {
@@ -115,7 +116,7 @@ func isWildcard(host string) bool {
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// listenersField is where the node listens.
+// listenersField holds the node's bind addresses.
 type listenersField struct{}
 
 func (listenersField) kind() controller.ConfigType { return controller.TypeList }
@@ -147,7 +148,8 @@ func (listenersField) set(o *Options, text string) error {
 	return nil
 }
 
-// controllerNamesField says which listeners nodes reach each other by, as Kafka's files do. Nodes that have none may name those of others.
+// controllerNamesField names the listeners for connections between nodes, as in Kafka. A node without such a listener
+// may name those of other nodes.
 type controllerNamesField struct{}
 
 func (controllerNamesField) kind() controller.ConfigType { return controller.TypeList }
@@ -172,8 +174,8 @@ func (controllerNamesField) set(o *Options, text string) error {
 	return nil
 }
 
-// advertisedListeners are the listeners of a node that was told what clients are told, and not where to listen: images of Kafka do so.
-// The result is "" if advertised names none but those that there are.
+// advertisedListeners derives listeners from advertised.listeners when only the latter is set, as Kafka's container
+// images do. It returns "" if every advertised listener already exists.
 func advertisedListeners(o *Options, advertised string) string {
 	told, err := parseEndpoints(advertised)
 	if err != nil || !slices.ContainsFunc(told, func(e endpoint) bool { return o.listener(e.name) < 0 }) {
@@ -192,8 +194,8 @@ func advertisedListeners(o *Options, advertised string) string {
 	return strings.Join(all, ",")
 }
 
-// protocolsField says which protocol a listener speaks. Entries about listeners that do not exist are passed over: Kafka's
-// own server.properties has some.
+// protocolsField maps listeners to protocols. Entries for nonexistent listeners are ignored, because Kafka's default
+// server.properties contains some.
 type protocolsField struct{}
 
 func (protocolsField) kind() controller.ConfigType { return controller.TypeString }
@@ -219,13 +221,13 @@ func (protocolsField) set(o *Options, text string) error {
 		for i := range o.Listeners {
 			switch l := &o.Listeners[i]; {
 			case l.Name != name:
-			case l.Protocol == Controller: // Kafka's files say PLAINTEXT or SSL of it, though the protocol below is not Kafka's
+			case l.Protocol == Controller: // Kafka configs say PLAINTEXT or SSL here, although the peer protocol is not Kafka's
 				if protocol != tlsWord && protocol != string(Kafka) && protocol != string(Controller) {
-					return fmt.Errorf("%q: nodes reach each other by %s, or by %s with a certificate for each", item, Kafka, tlsWord)
+					return fmt.Errorf("%q: the controller listener must use %s, or %s with a certificate for each node", item, Kafka, tlsWord)
 				}
 				l.TLS = protocol == tlsWord
 			case !slices.Contains(protocolNames, protocol):
-				return fmt.Errorf("%q: protocol %s is not served%s", item, protocol, nearestProtocol(protocol))
+				return fmt.Errorf("%q: protocol %s is not supported%s", item, protocol, nearestProtocol(protocol))
 			default:
 				l.speak(protocol)
 			}
@@ -238,10 +240,10 @@ func nearestProtocol(name string) string {
 	if n := Nearest(name, protocolNames); n != "" {
 		return "; nearest " + n
 	}
-	return "; known are " + strings.Join(protocolNames, ", ")
+	return "; supported protocols: " + strings.Join(protocolNames, ", ")
 }
 
-// advertisedField is what clients are told.
+// advertisedField holds the addresses advertised to clients.
 type advertisedField struct{}
 
 func (advertisedField) kind() controller.ConfigType { return controller.TypeList }
@@ -268,10 +270,10 @@ func (advertisedField) set(o *Options, text string) error {
 	for _, e := range told {
 		i := slices.IndexFunc(o.Listeners, func(l Listener) bool { return l.Name == e.name })
 		if i < 0 {
-			return fmt.Errorf("there is no listener %s%s", e.name, o.listenerNames())
+			return fmt.Errorf("unknown listener %s%s", e.name, o.listenerNames())
 		}
-		if e.host != "" && isWildcard(e.host) { // without one it is the machine's own, as in Kafka
-			return fmt.Errorf("%s has no host that a client could connect to", e.name)
+		if e.host != "" && isWildcard(e.host) { // an empty host means the machine's address, as in Kafka
+			return fmt.Errorf("%s advertises a wildcard address, to which clients cannot connect", e.name)
 		}
 		o.Listeners[i].AdvertisedHost, o.Listeners[i].AdvertisedPort = e.host, e.port
 	}
@@ -283,10 +285,10 @@ func (o *Options) listenerNames() string {
 	for _, l := range o.Listeners {
 		names = append(names, l.Name)
 	}
-	return "; there are " + strings.Join(names, ", ")
+	return "; configured listeners: " + strings.Join(names, ", ")
 }
 
-// rocketPortField is the port of the listener ROCKETMQ, which a broker.conf names alone.
+// rocketPortField is the port of the ROCKETMQ listener, which broker.conf sets separately.
 type rocketPortField struct{}
 
 func (rocketPortField) kind() controller.ConfigType { return controller.TypeInt }
@@ -305,17 +307,17 @@ func (rocketPortField) set(o *Options, text string) error {
 	}
 	i := o.listener(string(RocketMQ))
 	if i < 0 {
-		return fmt.Errorf("there is no listener %s%s", RocketMQ, o.listenerNames())
+		return fmt.Errorf("unknown listener %s%s", RocketMQ, o.listenerNames())
 	}
 	if place := o.Given["listeners"]; place != "" && o.Listeners[i].Port != port {
-		return fmt.Errorf("listeners, %s, gives the listener %s port %d, this is %d: give it once", place, RocketMQ, o.Listeners[i].Port, port)
+		return fmt.Errorf("listeners (%s) sets the port of listener %s to %d, which conflicts with %d: set it only once", place, RocketMQ, o.Listeners[i].Port, port)
 	}
 	o.Listeners = slices.Clone(o.Listeners)
 	o.Listeners[i].Port = port
 	return nil
 }
 
-// hostField is a host without a port, which is kept without the brackets of an IPv6 address.
+// hostField is a host without a port. An IPv6 address is stored without brackets.
 type hostField func(o *Options) *string
 
 func (hostField) kind() controller.ConfigType { return controller.TypeString }
@@ -325,7 +327,7 @@ func (f hostField) set(o *Options, host string) error {
 	return nil
 }
 
-// rocketHostField is where the listeners for RocketMQ's clients are bound, which a broker.conf says of one.
+// rocketHostField is the bind address of all RocketMQ listeners, which broker.conf sets with a single key.
 type rocketHostField struct{}
 
 func (rocketHostField) kind() controller.ConfigType { return controller.TypeString }
@@ -340,11 +342,11 @@ func (rocketHostField) get(o *Options) string {
 func (f rocketHostField) set(o *Options, host string) error {
 	host = hostport.Host(host)
 	if !isHost(host) {
-		return fmt.Errorf("%q is no address", host)
+		return fmt.Errorf("%q is not a valid address", host)
 	}
 	if place := o.Given["listeners"]; place != "" {
 		if given := f.get(o); given != host && !(isWildcard(given) && isWildcard(host)) {
-			return fmt.Errorf("listeners, %s, binds the listener %s to %q, this is %q: give it once", place, RocketMQ, given, host)
+			return fmt.Errorf("listeners (%s) binds listener %s to %q, which conflicts with %q: set it only once", place, RocketMQ, given, host)
 		}
 		return nil
 	}
@@ -357,7 +359,7 @@ func (f rocketHostField) set(o *Options, host string) error {
 	return nil
 }
 
-// listener finds a listener by its name; -1 if there is none.
+// listener returns the index of the named listener, or -1.
 func (o *Options) listener(name string) int {
 	return slices.IndexFunc(o.Listeners, func(l Listener) bool { return l.Name == name })
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// assembleListeners sets the three settings about listeners.
+// assembleListeners applies the three listener settings.
 func assembleListeners(listeners, advertised, protocols string) ([]Listener, error) {
 	o, err := MergeSettings([]GivenSetting{{Name: "advertised.listeners", Value: advertised}, {Name: "listeners", Value: listeners},
 		{Name: "listener.security.protocol.map", Value: protocols}})
@@ -39,7 +39,7 @@ func TestListeners(t *testing.T) {
 	}
 }
 
-// TestAdvertisedWithoutAHost: the address is then the one that clients would be told anyway, with the port that is given.
+// An advertised listener without a host uses the default host with the given port.
 func TestAdvertisedWithoutAHost(t *testing.T) {
 	o, err := MergeSettings([]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://127.0.0.1:1"}, {Name: "advertised.listeners", Value: "PLAINTEXT://:9092"}})
 	must.OK(t, err)
@@ -51,7 +51,7 @@ func TestAdvertisedWithoutAHost(t *testing.T) {
 	}
 }
 
-// TestListenersOfKafkasFiles: a controller's listener has any name, and where only the advertised addresses are given, the node listens on
+// As in Kafka configs, a controller listener can have any name, and a node with only advertised addresses listens on
 // their ports.
 func TestListenersOfKafkasFiles(t *testing.T) {
 	const protocols = "KRAFT:PLAINTEXT,PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT"
@@ -92,7 +92,7 @@ func TestListenersOfKafkasFiles(t *testing.T) {
 	}
 }
 
-// TestHTTPIsGivenOnce: a listener that is named and not wanted is a mistake.
+// An explicit HTTP listener conflicts with http.enable=false.
 func TestHTTPIsGivenOnce(t *testing.T) {
 	_, err := MergeSettings([]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1,HTTP://:2", Place: "a file"}, {Name: "http.enable", Value: "false", Place: "a flag"}})
 	if err == nil || !strings.Contains(err.Error(), "a file") || !strings.Contains(err.Error(), "a flag") {
@@ -100,7 +100,7 @@ func TestHTTPIsGivenOnce(t *testing.T) {
 	}
 }
 
-// TestAddressesOfIPv6: brackets are not needed where only one thing can be meant.
+// Brackets around an IPv6 address are optional where it is unambiguous.
 func TestAddressesOfIPv6(t *testing.T) {
 	for _, written := range []string{"[2001:db8::1]", "2001:db8::1"} {
 		o, err := MergeSettings([]GivenSetting{

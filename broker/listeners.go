@@ -18,24 +18,24 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// boundListener is a listener whose port is taken.
+// boundListener is a listener with a bound socket.
 type boundListener struct {
 	Listener
 	socket net.Listener
 
-	// Of a port for one shard's RocketMQ clients; see shard_doors.go.
+	// Set for a per-shard RocketMQ port; see shard_listeners.go.
 	shard     image.ShardID
-	base      int            // the listener that it belongs to, in b.listeners
-	displaced bool           // the port that it should have is taken
+	base      int            // index of the parent listener in b.listeners
+	displaced bool           // its preferred port is in use
 	wire      *wire.Listener // nil for HTTP
-	tls       *clientTLS     // nil: its clients can't speak TLS
+	tls       *clientTLS     // nil: TLS is not available
 
-	// Of a port for RocketMQ's clients that somebody chose; see vip_ports.go.
-	sockets *wire.Sockets // is socket
-	vip     *vip          // nil: not looked for yet; guarded by Broker.mu
+	// Set for an explicitly configured RocketMQ port; see vip_ports.go.
+	sockets *wire.Sockets // the same object as socket
+	vip     *vip          // nil: no bind attempted yet; guarded by Broker.mu
 }
 
-// Address is a listener as it came out: what was bound, and what clients are told.
+// Address describes a running listener: its bound and its advertised address.
 type Address struct {
 	Name              string
 	Protocol          Protocol
@@ -43,8 +43,8 @@ type Address struct {
 	Bound, Advertised string // host:port
 }
 
-// bindListeners takes every address, so that one that is taken already is known before anything is written. Connections wait
-// in the kernel until openListeners.
+// bindListeners binds every address, so that a port conflict is detected before anything is written. Connections wait
+// in the kernel's backlog until openListeners.
 func (b *Broker) bindListeners() error {
 	for _, l := range b.opts.Listeners {
 		secured, err := b.opts.secureClients(l)
@@ -53,7 +53,7 @@ func (b *Broker) bindListeners() error {
 		}
 		socket, err := b.bind(l)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return fmt.Errorf("listener %s: %s is in use by another program; listeners can name another port", l.Name, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
+			return fmt.Errorf("listener %s: %s is in use by another program; set another port in listeners", l.Name, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 		}
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
@@ -79,7 +79,7 @@ func (b *Broker) bindListeners() error {
 	return nil
 }
 
-// bind takes a listener's address.
+// bind binds a listener's address.
 func (b *Broker) bind(l Listener) (net.Listener, error) {
 	if !l.Spare {
 		return b.listen(l.Host, l.Port)
@@ -90,7 +90,7 @@ func (b *Broker) bind(l Listener) (net.Listener, error) {
 		return socket, err
 	}
 	if socket, err = b.opts.Network.Listen(net.JoinHostPort(l.Host, "0")); err == nil {
-		b.log.Warn("another program has the port of a listener that nobody named; it is at another one. To choose one, name the listener in listeners",
+		b.log.Warn("port of default listener is in use; bound a free port instead. To choose the port, add the listener to listeners",
 			"listener", l.Name, "port", l.Port, "instead", portOf(socket))
 	}
 	return socket, err
@@ -105,7 +105,7 @@ func newBoundListener(l Listener, socket net.Listener) *boundListener {
 	return d
 }
 
-// ports says which protocol is on which port, for the sentence to clients that use the wrong one.
+// ports maps each protocol to its port, for the error message to clients that connect to the wrong port.
 func (b *Broker) ports() map[wire.Protocol]int {
 	ports := map[wire.Protocol]int{}
 	for _, d := range b.listeners {
@@ -143,7 +143,7 @@ func (b *Broker) wireOptions(d *boundListener, ports map[wire.Protocol]int) wire
 	return o
 }
 
-// delay is how long a new connection of a client has to wait, by the quota of its address.
+// delay returns how long the connection rate quota of an address delays a new connection.
 func (b *Broker) delay(from netip.Addr) time.Duration {
 	if meta := b.metadata.Load(); meta != nil {
 		return b.quotas.Connect(meta.Image(), from)
@@ -151,23 +151,23 @@ func (b *Broker) delay(from netip.Addr) time.Duration {
 	return 0
 }
 
-// tlsAdvice is for clients that speak TLS where a listener does not.
+// tlsAdvice returns the advice for clients that use TLS on a plaintext listener.
 func (b *Broker) tlsAdvice(d *boundListener) string {
 	switch d.Protocol {
 	case Controller:
 		return ""
 	case RocketMQ, NameServer, GRPC:
-		return "tls.server.mode=permissive lets its clients in"
+		return "set tls.server.mode=permissive to accept TLS clients"
 	}
 	for _, other := range b.listeners {
 		if other.Protocol == d.Protocol && other.TLS {
-			return fmt.Sprintf("listener %s speaks it, at port %d", other.Name, other.port())
+			return fmt.Sprintf("use listener %s on port %d for TLS", other.Name, other.port())
 		}
 	}
-	return "no listener of this node speaks it: set the client to security.protocol=PLAINTEXT, or add one (listeners=SSL://…)"
+	return "this node has no TLS listener: set security.protocol=PLAINTEXT on the client, or add a listener (listeners=SSL://…)"
 }
 
-// listener finds the first listener that speaks a protocol, nil if there is none.
+// listener returns the first listener for a protocol, or nil.
 func (b *Broker) listener(p Protocol) *boundListener {
 	for _, d := range b.listeners {
 		if d.Protocol == p {
@@ -187,7 +187,7 @@ func portOf(socket net.Listener) int {
 	return 0
 }
 
-// told is the host and the port that clients are given who come in by a listener, which is bound to this port.
+// advertised returns the host and port advertised to the clients of a listener that is bound to the given port.
 func (o *Options) told(l Listener, bound int) (host string, port int) {
 	host, port = l.AdvertisedHost, l.AdvertisedPort
 	if host == "" && l.forRocketMQ() {
@@ -205,8 +205,8 @@ func (o *Options) told(l Listener, bound int) (host string, port int) {
 	return host, port
 }
 
-// ownAddress is this machine's first address that others might reach, for listeners that are bound to all of them and
-// say nothing else (advertised.listeners).
+// ownAddress returns this machine's first routable address, for wildcard listeners without an entry in
+// advertised.listeners.
 func ownAddress() string {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
@@ -215,7 +215,7 @@ func ownAddress() string {
 	return bestAddress(addresses)
 }
 
-// bestAddress is the first IPv4 address that others might reach, else the first IPv6 address: more clients know the former.
+// bestAddress returns the first routable IPv4 address, or else the first IPv6 address. More clients support IPv4.
 func bestAddress(all []net.Addr) string {
 	best := ""
 	for _, a := range all {
@@ -231,7 +231,7 @@ func bestAddress(all []net.Addr) string {
 	return cmp.Or(best, "127.0.0.1")
 }
 
-// addresses are those that clients of a node with these options are told, in the order of its listeners.
+// addresses returns the advertised addresses under options o, in listener order.
 func (b *Broker) addresses(o *Options) []image.Listener {
 	var all []image.Listener
 	for i, d := range b.listeners {
@@ -241,7 +241,7 @@ func (b *Broker) addresses(o *Options) []image.Listener {
 	return all
 }
 
-// registered are the addresses that a node with these options is registered with: those, and the ports of its shards.
+// registered returns the addresses that the node registers under options o: its listeners and its per-shard ports.
 func (b *Broker) registered(o *Options) []image.Listener {
 	all := b.addresses(o)
 	b.mu.Lock()
@@ -259,7 +259,7 @@ func (b *Broker) registered(o *Options) []image.Listener {
 	return b.addVIP(all)
 }
 
-// Addresses are the listeners in the order of the options.
+// Addresses returns the listeners in configuration order.
 func (b *Broker) Addresses() []Address {
 	var all []Address
 	for i, d := range b.listeners {
@@ -271,7 +271,7 @@ func (b *Broker) Addresses() []Address {
 	return all
 }
 
-// openListeners lets the listeners accept.
+// openListeners starts accepting connections.
 func (b *Broker) openListeners() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -294,12 +294,12 @@ func (b *Broker) serve(d *boundListener) {
 	}
 	b.running.Go(func() {
 		if err := d.wire.Serve(handle); err != nil {
-			b.fail(fmt.Errorf("listener %s has stopped: %w", d.Name, err))
+			b.fail(fmt.Errorf("listener %s stopped: %w", d.Name, err))
 		}
 	})
 }
 
-// closeListeners lets what was asked be answered until ctx ends, then cuts.
+// closeListeners lets in-flight requests complete until ctx is done, then closes the connections.
 func (b *Broker) closeListeners(ctx context.Context) {
 	b.mu.Lock()
 	b.accepting = false
@@ -308,15 +308,15 @@ func (b *Broker) closeListeners(ctx context.Context) {
 	var closing sync.WaitGroup
 	for _, d := range listeners {
 		switch {
-		case d.Protocol == Controller && b.peers != nil: // it is open until the logs are closed
+		case d.Protocol == Controller && b.peers != nil: // stays open until the logs are closed
 		case d.wire != nil:
 			closing.Go(func() {
 				if err := d.wire.Close(ctx); err != nil {
-					b.log.Warn("connections were cut, because they did not finish in time", "listener", d.Name, "err", err)
+					b.log.Warn("drain timed out; connections closed", "listener", d.Name, "err", err)
 				}
 			})
 		case b.http == nil || d.Protocol != HTTP:
-			_ = d.socket.Close() // bound, and never used
+			_ = d.socket.Close() // bound but never served
 		}
 	}
 	closing.Wait()

@@ -16,36 +16,35 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// settings are what a node goes by while it runs: what it was started with, and over that what was set since, for all nodes
-// and for this one. What was set since is kept by the metadata quorum.
+// settings holds a running node's configuration: the startup options, overridden by cluster-wide and then per-node
+// dynamic settings. The metadata quorum stores the dynamic settings.
 type settings struct {
 	b   *Broker
 	now current[holding]
 
-	mu      sync.Mutex // one change at a time
+	mu      sync.Mutex // serializes changes
 	started Options    // guarded by mu
-	ignored string     // the last complaint about something that is set and can't hold; guarded by mu
+	ignored string     // the last logged error about an invalid dynamic setting; guarded by mu
 }
 
-// holding is what holds at one moment. It never changes.
+// configSnapshot is the effective configuration at one moment. It is immutable.
 type holding struct {
 	Options
-	onAll, onNode map[string]string // what was set since, by name
+	onAll, onNode map[string]string // dynamic settings, by name
 	configs       map[string]kafkacompat.NodeConfig
 }
 
-// now are the options that hold at this moment. Options that are read at a start alone may as well be taken from b.opts.
+// now returns the effective options. Static options can also be read from b.opts.
 func (b *Broker) now() *Options { return &b.settings.now.Load().Options }
 
-// newSettings begins with what the node was started with.
+// newSettings starts with the node's startup options.
 func newSettings(b *Broker) *settings {
 	s := &settings{b: b, started: b.opts}
 	s.now.Store(&holding{Options: b.opts})
 	return s
 }
 
-// over puts what was set since over what the node was started with. It returns the first reason why something can't hold; the
-// rest holds.
+// withOverrides applies dynamic settings to the startup options. It skips invalid settings and returns the first error.
 func (o Options) over(onAll, onNode map[string]string) (Options, error) {
 	var wrong error
 	for s := range allSettings {
@@ -77,15 +76,14 @@ func (o Options) over(onAll, onNode map[string]string) (Options, error) {
 }
 
 func errStatic(s *Setting) error {
-	return refusal(controller.ErrInvalidRequest, "%s is read when a node starts and can't be changed while it runs; "+
-		"set it in its settings file, its environment or by a flag, and start it again", s.Name)
+	return refusal(controller.ErrInvalidRequest, "%s is a static setting and cannot be changed at runtime; set it in the configuration file, the environment or a flag, and restart the node", s.Name)
 }
 
 func refusal(cause error, format string, args ...any) error {
 	return &controller.Refusal{Sentence: fmt.Sprintf(format, args...), Cause: cause}
 }
 
-// settle makes everything go by what the image says was set since.
+// apply applies the image's dynamic settings to all components.
 func (s *settings) settle(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,13 +93,13 @@ func (s *settings) settle(ctx context.Context) error {
 	next.Options, wrong = s.started.over(next.onAll, next.onNode)
 	if complaint := errorText(wrong); complaint != s.ignored {
 		if s.ignored = complaint; wrong != nil {
-			s.b.log.Warn("something that is set on this node can't hold", "err", wrong)
+			s.b.log.Warn("invalid dynamic config ignored", "err", wrong)
 		}
 	}
 	next.configs = s.b.describeSettings(next)
 	s.now.Store(next)
 	if next.APIAccess == accessOpen && was.APIAccess != accessOpen {
-		s.b.log.Warn("whoever reaches the HTTP port may now do all that User:ANONYMOUS may", "http.api.access", accessOpen)
+		s.b.log.Warn("HTTP API is open: any client that can reach the HTTP port has the permissions of User:ANONYMOUS", "http.api.access", accessOpen)
 	}
 	return errors.Join(s.spread(next), s.announce(ctx, was))
 }
@@ -113,7 +111,7 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// spread hands the options to whoever keeps a copy.
+// propagate passes the options to the components that keep a copy.
 func (s *settings) spread(o *holding) error {
 	var errs []error
 	if o.Relog != nil {
@@ -138,7 +136,7 @@ func (s *settings) spread(o *holding) error {
 	return errors.Join(errs...)
 }
 
-// limits are those of shards.
+// limits returns the options that can change on an open shard.
 func (o *Options) limits() rocketcore.Limits {
 	l := rocketcore.Limits{
 		MaxDelay: o.MaxDelay, MaxPrepared: o.Transactions.Pending, MetadataBytes: o.MaxOffsetMetadata, RetentionInterval: o.RetentionInterval,
@@ -153,24 +151,24 @@ func (o *Options) limits() rocketcore.Limits {
 	return l
 }
 
-// announce tells the cluster where this node is reached, if that has changed.
+// announce registers the node again if its advertised addresses have changed.
 func (s *settings) announce(ctx context.Context, was *holding) error {
 	before, after := s.b.registered(&was.Options), s.b.registered(s.b.now())
 	if slices.Equal(before, after) || s.b.shards == nil { // not registered yet
 		return nil
 	}
-	s.b.log.Info("clients are told other addresses from now on", "advertised.listeners", advertisedField{}.get(s.b.now()))
+	s.b.log.Info("advertised listeners changed", "advertised.listeners", advertisedField{}.get(s.b.now()))
 	return s.b.meta.Register(ctx, after)
 }
 
-// follow settles whenever somebody has set something, by whatever node.
+// follow applies dynamic settings whenever they change in the metadata.
 func (s *settings) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		img := s.b.meta.Image()
 		now := s.now.Load()
 		if !maps.Equal(now.onAll, img.NodeSettings(image.NoNode)) || !maps.Equal(now.onNode, img.NodeSettings(s.b.id())) {
 			if err := s.settle(ctx); err != nil && ctx.Err() == nil {
-				s.b.log.Warn("not everything goes by the new settings", "err", err)
+				s.b.log.Warn("failed to apply some dynamic settings", "err", err)
 			}
 		}
 		select {
@@ -180,11 +178,11 @@ func (s *settings) follow(ctx context.Context) {
 	}
 }
 
-// NodeConfigs are the settings as they hold now, for the Kafka front.
+// NodeConfigs returns the effective settings for the Kafka front.
 func (s *settings) NodeConfigs() map[string]kafkacompat.NodeConfig { return s.now.Load().configs }
 
-// BrokerSettings are the settings as they hold now, for RocketMQ's tools: by their own names, and by those that RocketMQ has for them.
-// These are without dots, where Kafka's have some.
+// BrokerSettings returns the effective settings for RocketMQ's tools, under their own names and their RocketMQ aliases.
+// RocketMQ aliases are those without dots.
 func (s *settings) BrokerSettings() map[string]string {
 	o, table := s.b.now(), map[string]string{}
 	for setting := range allSettings {
@@ -201,8 +199,8 @@ func (s *settings) BrokerSettings() map[string]string {
 	return table
 }
 
-// Reload takes settings that were read anew, by MergeSettings. Those that hold at once do when it returns; later are those that differ
-// and wait for the next start.
+// Reload applies settings that MergeSettings has read again. Dynamic settings are in effect when it returns; later
+// lists the changed settings that require a restart.
 func (b *Broker) Reload(ctx context.Context, o Options) (later []string, err error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -213,7 +211,7 @@ func (b *Broker) Reload(ctx context.Context, o Options) (later []string, err err
 	return later, b.settings.settle(ctx)
 }
 
-// restart changes what the node is taken to have been started with.
+// updateStartup replaces the dynamic part of the node's startup options.
 func (s *settings) restart(o *Options) (later []string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

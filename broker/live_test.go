@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// operator changes settings of a node as an administrator does.
+// operator changes a node's settings through the admin API.
 type operator struct {
 	t      *testing.T
 	client *kgo.Client
@@ -34,7 +34,7 @@ func operate(t *testing.T, b *Broker) *operator {
 	return &operator{t, client, kadm.NewClient(client)}
 }
 
-// set changes settings: name=value, or name alone to delete it. nodes are none for all of them.
+// set changes settings: name=value, or only a name to delete it. Without nodes, the change is cluster-wide.
 func (o *operator) set(changes []string, nodes ...int32) error {
 	o.t.Helper()
 	var configs []kadm.AlterConfig
@@ -60,7 +60,7 @@ func (o *operator) must(changes []string, nodes ...int32) {
 	}
 }
 
-// shown is a setting's value and its source.
+// describe returns a setting's value and source.
 func (o *operator) shown(name string) string {
 	o.t.Helper()
 	brokers, err := o.DescribeBrokerConfigs(patience(o.t), 1)
@@ -84,8 +84,8 @@ func (o *operator) partitions(topic string) int {
 	return int(created.NumPartitions)
 }
 
-// TestSettingsChangeWhileANodeRuns: what an administrator sets holds from the next request on, on one node before what is set on
-// all, and over a restart.
+// A dynamic setting applies from the next request and survives a restart. A per-node value overrides a cluster-wide
+// one.
 func TestSettingsChangeWhileANodeRuns(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	var logged string
@@ -121,7 +121,7 @@ func TestSettingsChangeWhileANodeRuns(t *testing.T) {
 	}
 }
 
-// TestLargerMessagesWhileANodeRuns: the limit that is raised most often can be raised without a restart.
+// message.max.bytes, the most commonly raised limit, can be raised without a restart.
 func TestLargerMessagesWhileANodeRuns(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.SegmentBytes, o.MemoryBytes = 64<<20, 1<<30
@@ -141,7 +141,7 @@ func TestLargerMessagesWhileANodeRuns(t *testing.T) {
 	}
 }
 
-// TestCompressionOfANode: batches are stored as the node's setting says, where their topic has none.
+// The node's compression.type applies to topics without their own.
 func TestCompressionOfANode(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	topic := ensure(t, b, "orders", 1)
@@ -155,7 +155,7 @@ func TestCompressionOfANode(t *testing.T) {
 	}
 }
 
-// TestTheLargestMessage: whatever message.max.bytes may say can be stored and read, in files that are smaller by default.
+// A message of the largest allowed message.max.bytes can be stored and read, even if it exceeds the segment size.
 func TestTheLargestMessage(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.SegmentBytes, o.MaxMessageBytes = 1<<20, maxMessageBytes
@@ -179,7 +179,7 @@ func TestTheLargestMessage(t *testing.T) {
 	}
 }
 
-// TestSettingsReachWhoGoesByThem: those that are read deep below the fronts hold at once, too.
+// Settings that are read by the engine, below the fronts, also apply immediately.
 func TestSettingsReachWhoGoesByThem(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.SlowRequest = 1 // every request is slow
@@ -225,7 +225,7 @@ func TestSettingsReachWhoGoesByThem(t *testing.T) {
 	}
 }
 
-// TestProfilesWhileANodeRuns: whoever wants to know why a node is slow need not start it again.
+// Profiling can be enabled without a restart.
 func TestProfilesWhileANodeRuns(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	admin := operate(t, b)
@@ -266,7 +266,7 @@ func TestRefusedChangesOfSettings(t *testing.T) {
 	}
 }
 
-// TestBrokerConfig: RocketMQ's tools see every setting, and what they change.
+// RocketMQ's tools see every setting, including their own changes.
 func TestBrokerConfig(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	c := dialRocket(t, b, "tool")

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// reconfigureInterval is the time between two comparisons of a shard's raft configuration with the image.
+// reconfigureInterval is the interval between comparisons of a shard's raft configuration with the image.
 const reconfigureInterval = 500 * time.Millisecond
 
 // reconfigure makes the shard's raft configuration converge on the replicas in the image. It compares the two even
@@ -65,8 +65,8 @@ func (l *leadership) reconfigureOnce(ctx context.Context) error {
 	return err
 }
 
-// reissue gives a new id to a replica that was taken back after the log had removed or skipped its id. The replica is
-// no member, so discarding its data cannot affect a majority.
+// reissue assigns a new id to a replica that was added back after the log had removed or skipped its id. The replica is
+// not a member, so discarding its data cannot affect a majority.
 func (l *leadership) reissue(ctx context.Context, shard *image.Shard, id uint64) error {
 	for _, r := range shard.Replicas {
 		if r.ID == id {

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// TestBoundsFitTogether: whatever the memory, every part accepts its bounds, and a message of the largest size gets in.
+// For any memory budget, every component accepts its limits and a message of the maximum size fits.
 func TestBoundsFitTogether(t *testing.T) {
 	for _, bytes := range []int64{16 << 20, 64 << 20, 512 << 20, 4 << 30, 1 << 40} {
 		for _, message := range []int{1 << 10, 4 << 20, 32 << 20} {

@@ -11,17 +11,17 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// GivenSetting is a setting's value as a settings file, the environment or a flag has it.
+// GivenSetting is a setting's value from a configuration file, the environment or a flag.
 type GivenSetting struct {
 	Name, Value string
 	Place       string // "server.properties (line 7)"
-	// Fallback holds only where nobody says otherwise: it is for those who build images.
+	// Fallback marks a value that applies only if no other source sets the setting. It is meant for container images.
 	Fallback bool
 }
 
-// MergeSettings makes options of everything that was given. Their notes tell of settings without effect.
+// MergeSettings builds options from all given settings. Options.Notes reports the settings that have no effect.
 //
-// No place has precedence: a setting that is given twice with two values is an error that names both places.
+// No source takes precedence: a setting given twice with different values is an error that names both sources.
 func MergeSettings(given []GivenSetting) (o Options, err error) {
 	o = Options{}.withDefaults()
 	o.complete, o.Given = true, map[string]string{}
@@ -42,7 +42,7 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 		}
 		o.Given[s.Name] = a.Place
 	}
-	if listeners, _, _ := FindSetting("listeners"); chosen[listeners].Fallback { // an image's, not the user's
+	if listeners, _, _ := FindSetting("listeners"); chosen[listeners].Fallback { // set by the container image, not by the user
 		for i := range o.Listeners {
 			o.Listeners[i].Spare = o.Listeners[i].Protocol == GRPC
 		}
@@ -63,14 +63,14 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 		return o, err
 	}
 	o.Notes = slices.Concat(o.Notes, notes, o.clearPasswords(), o.unmetReplicationFactor(given))
-	if place := o.Given["log.retention.ms"]; place != "" && o.RetentionTime == 0 && !o.KeepAll { // Kafka refuses it
-		o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("the retention is 0, %s: records are deleted soon after they were stored; -1 keeps them for ever", place)})
+	if place := o.Given["log.retention.ms"]; place != "" && o.RetentionTime == 0 && !o.KeepAll { // Kafka rejects this value
+		o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("retention is 0 (%s): records are deleted soon after they are stored; use -1 to keep them forever", place)})
 	}
 	return o, o.validate()
 }
 
-// choose finds what each setting is set to, checked, and what was given besides that Kafka or RocketMQ know. What is set for one listener alone stands
-// under its name, the rest under "".
+// choose resolves and validates the value of each setting, and returns the Kafka-only and RocketMQ-only settings
+// separately. Per-listener values are keyed by listener name, all others by "".
 func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Setting]GivenSetting, others []GivenSetting, err error) {
 	byListener = map[string]map[*Setting]GivenSetting{"": {}}
 	for _, a := range given {
@@ -90,13 +90,13 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 			a.Value, err = s.Check(a.Value, alias)
 		}
 		if err != nil && strings.Contains(text, " #") {
-			err = fmt.Errorf("%w; a comment needs a line of its own", err)
+			err = fmt.Errorf("%w; a comment must be on its own line", err)
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s, %s: %w", a.Name, a.Place, err)
 		}
 		if s.cut(text, a.Value) {
-			o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %s, %s; %s is the most that a node can do, and holds", a.Name, text, a.Place, a.Value)})
+			o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %s (%s), which exceeds the maximum; using %s", a.Name, text, a.Place, a.Value)})
 		}
 		listener := alias.listener(a.Name)
 		if byListener[listener] == nil {
@@ -109,15 +109,15 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 			chosen[s] = a
 		case s.yields(a.Name, before.Name):
 		case !a.Fallback && a.Value != before.Value:
-			return nil, nil, fmt.Errorf("%s is %s in %s, and %s is %s in %s: they set the same thing to different values, give it once",
+			return nil, nil, fmt.Errorf("%s is %s in %s, but %s is %s in %s: conflicting values for the same setting, set it only once",
 				before.Name, s.shown(before.Value), before.Place, a.Name, s.shown(a.Value), a.Place)
 		}
 	}
 	return byListener, others, nil
 }
 
-// listenWhereAdvertised chooses the listeners by what clients are told, where that names some that there are not and nobody says where to
-// listen. o has the defaults.
+// listenWhereAdvertised derives listeners from advertised.listeners if that names unknown listeners and listeners is
+// not set. o holds the defaults.
 func listenWhereAdvertised(o Options, chosen map[*Setting]GivenSetting) {
 	listeners, _, _ := FindSetting("listeners")
 	advertised, _, _ := FindSetting("advertised.listeners")
@@ -126,20 +126,21 @@ func listenWhereAdvertised(o Options, chosen map[*Setting]GivenSetting) {
 		return
 	}
 	if given.Value != "" {
-		_ = listeners.field.set(&o, given.Value) // what is wrong with it is said when it is set
+		_ = listeners.field.set(&o, given.Value) // errors are reported when the setting is applied
 	}
 	if value := advertisedListeners(&o, told.Value); value != "" {
 		chosen[listeners] = GivenSetting{Name: listeners.Name, Value: value, Place: told.Place, Fallback: true}
 	}
 }
 
-// cut says whether a number was too large for the setting, and not one that says that there is no limit.
+// wasCapped reports whether a number was reduced to the setting's maximum, unless the number conventionally means
+// unlimited.
 func (s *Setting) cut(text, value string) bool {
 	return s.Capped && value == strconv.FormatInt(s.Most, 10) && len(text) >= len(value) && text != value &&
 		text != strconv.Itoa(math.MaxInt32) && text != strconv.Itoa(math.MaxInt64)
 }
 
-// yields says whether one name of a setting does not count where another is given, too.
+// yields reports whether the alias name is ignored when the name to is also given.
 func (s *Setting) yields(name, to string) bool {
 	i := slices.IndexFunc(s.Aliases, func(a Alias) bool { return strings.EqualFold(a.Name, name) })
 	return i >= 0 && slices.ContainsFunc(s.Aliases[i].Yields, func(n string) bool { return strings.EqualFold(n, to) })

@@ -7,13 +7,13 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// column is a metric that has a row for each row of a table.
+// column is a metric with one sample for each row of a table.
 type column[T any] struct {
 	family *metrics.Family
 	value  func(*T) int64
 }
 
-// showTable shows a table by one metric after the other, as the format of a scrape wants it.
+// emitTable emits a table one metric at a time, as the Prometheus exposition format requires.
 func showTable[T any](show metrics.Show, table []T, labels func(*T) []string, columns ...column[T]) {
 	for _, c := range columns {
 		for i := range table {
@@ -22,7 +22,7 @@ func showTable[T any](show metrics.Show, table []T, labels func(*T) []string, co
 	}
 }
 
-// showTables shows what was gathered.
+// emitTables emits the collected statistics.
 func (c *census) showTables() {
 	node := c.b.rocketNode()
 	rocket := func(labels ...string) []string { return append(node[:len(node):len(node)], labels...) }

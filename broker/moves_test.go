@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// another are the options of a node that joins a cluster.
+// joiningNode returns the options of a node that joins a cluster.
 func another(t *testing.T, first Options, id int32) Options {
 	t.Helper()
 	addresses, err := loopback.FreeAddresses(1)
@@ -31,7 +31,7 @@ func another(t *testing.T, first Options, id int32) Options {
 	return o
 }
 
-// await asks until something is so.
+// await polls until a condition is true.
 func await(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	ctx := patience(t)
@@ -44,8 +44,8 @@ func await(t *testing.T, what string, is func() bool) {
 	}
 }
 
-// TestReplicasThatMove: while a shard moves to a node that does not answer, the node that it leaves keeps its replica, over a restart,
-// and takes it back when the move is called off. Later the shard moves there and back again, which makes new replicas.
+// While a shard moves to an unreachable node, the source node keeps its replica across a restart, and resumes it when
+// the move is cancelled. The shard then moves there and back, which creates new replicas.
 func TestReplicasThatMove(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
@@ -53,7 +53,7 @@ func TestReplicasThatMove(t *testing.T) {
 	guest, err := Open(patience(t), fourth)
 	must.OK(t, err)
 	topic := ensure(t, nodes[1], "orders", 4)
-	number := slices.IndexFunc(topic.Queues, func(h image.Placement) bool { // one that node 1 is to lead
+	number := slices.IndexFunc(topic.Queues, func(h image.Placement) bool { // a queue whose preferred leader is node 1
 		s, ok := nodes[1].meta.Image().Shard(h.Shard)
 		return ok && s.Replicas[0].Node == 1
 	})
@@ -82,7 +82,7 @@ func TestReplicasThatMove(t *testing.T) {
 	elsewhere := slices.Clone(ids)
 	elsewhere[slices.Index(ids, 1)] = 4
 
-	// The new replica's node is away, so that the move stays under way.
+	// The target node is down, so the move stays in progress.
 	must.OK(t, guest.Close())
 	place(elsewhere...)
 	must.OK(t, nodes[0].Close())
@@ -98,7 +98,7 @@ func TestReplicasThatMove(t *testing.T) {
 	if !holds(nodes[0], old.ID) {
 		t.Fatal("after a restart the node does without the replica that its shard still counts on")
 	}
-	place() // called off
+	place() // cancel the move
 	await(t, "the shard stays where it was", settled)
 	if r, _ := shard(nodes[1]).ReplicaOn(1); r != old {
 		t.Errorf("the replica is %+v, it was %+v", r, old)
@@ -126,8 +126,8 @@ func TestReplicasThatMove(t *testing.T) {
 	putAnywhere(t, nodes, topic, number)
 }
 
-// TestComingBackToAnUnknownLeader: while a node is away, another one joins and leads the metadata quorum. The first one is not told of
-// it by its configuration, nor by what it has of the log, and must answer it all the same.
+// While a node is down, another node joins and becomes the metadata leader. The first node knows it neither from its
+// configuration nor from its log, but must still respond to it.
 func TestComingBackToAnUnknownLeader(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
@@ -139,21 +139,21 @@ func TestComingBackToAnUnknownLeader(t *testing.T) {
 	await(t, "node 4 votes", func() bool { return len(nodes[0].meta.Status().Voters) == 4 })
 	await(t, "node 4 leads the quorum", func() bool {
 		for _, b := range nodes[:2] {
-			_ = b.meta.HandOver(patience(t)) // whoever leads; it may take some turns
+			_ = b.meta.HandOver(patience(t)) // hand over from the current leader; may take several rounds
 		}
 		return fourth.meta.QuorumLeader() == 4
 	})
 	openTogether(t, options[2:])
 }
 
-// TestShardsPerNode: a node leads as many shards as it is told, and can be told more later. Topics that are made then use all of them.
+// A node leads the configured number of shards, and the number can be raised. New topics use all shards.
 func TestShardsPerNode(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	for _, count := range []int{2, 3, 1} {
 		o.ShardsPerNode = count
 		b, err := Open(patience(t), o)
 		must.OK(t, err)
-		want := max(count, len(slices.Collect(b.meta.Image().Shards()))) // none is taken away
+		want := max(count, len(slices.Collect(b.meta.Image().Shards()))) // shards are never removed
 		await(t, "the shards are there", func() bool { return len(*b.shards.open.Load()) == want })
 		topic := ensure(t, b, fmt.Sprint("orders-", count), int32(want))
 		homes := map[image.ShardID]bool{}

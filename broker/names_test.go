@@ -14,7 +14,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestNamesThatAreNoText: a group of such a name costs its row and no more, and a setting is refused in a sentence.
+// A group whose name is invalid UTF-8 only loses its metrics row, and such a setting value is rejected with an error
+// message.
 func TestNamesThatAreNoText(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	ensure(t, b, "orders", 1)
@@ -40,8 +41,7 @@ func TestNamesThatAreNoText(t *testing.T) {
 	}
 }
 
-// TestStoredNamesThatAreNoText: earlier versions kept what clients sent as it came. A node that has such names starts, and shows
-// its metrics.
+// Builds before 0.1.0 stored client-supplied names unvalidated. A node with such names starts and serves its metrics.
 func TestStoredNamesThatAreNoText(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	b := open(t, o)
@@ -73,7 +73,7 @@ func TestStoredNamesThatAreNoText(t *testing.T) {
 	if shown := admin.shown("cluster.name"); !strings.HasPrefix(shown, "caf� ") {
 		t.Errorf("cluster.name is shown as %q", shown)
 	}
-	// The group goes on where it was, and can be deleted.
+	// The group keeps its offsets and can be deleted.
 	offsetOf := func() int64 {
 		had, err := admin.FetchOffsets(patience(t), "caf\xe9")
 		must.OK(t, err)

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// serveNameServers answers RocketMQ clients that have no name server address but ask a web server for it (class TopAddressing):
-// http://DOMAIN/rocketmq/nsaddr, where rocketmq.namesrv.domain says which domain, and a name behind it stands for a unit.
+// serveNameServers serves RocketMQ clients that look up the name server address over HTTP (class TopAddressing). They
+// request http://DOMAIN/rocketmq/nsaddr, where rocketmq.namesrv.domain sets the domain and a suffix names a unit.
 func (b *Broker) serveNameServers(w http.ResponseWriter, r *http.Request) {
 	if doing, failure := b.health.state(); doing != "" || failure != nil {
 		answer(w, http.StatusServiceUnavailable, "not ready")

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestNameServersByHTTP asks as a RocketMQ client without a name server address does.
+// The test looks up the name servers as a RocketMQ client without a name server address does.
 func TestNameServersByHTTP(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	listeners := map[string]string{}

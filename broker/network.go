@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// Network is where a node binds its listeners and reaches other nodes. An address is host:port. Listen fails with an error
-// that wraps syscall.EADDRINUSE where somebody else has the port; port 0 is any free one.
+// Network binds a node's listeners and dials other nodes. An address is host:port, and port 0 selects a free port. If
+// the port is in use, Listen returns an error that wraps syscall.EADDRINUSE.
 type Network interface {
 	Listen(address string) (net.Listener, error)
 	Dial(ctx context.Context, address string) (net.Conn, error)

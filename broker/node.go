@@ -14,8 +14,8 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// node is what the fronts see of the node around them. A change of topics returns when its queues are open here, or
-// gone: the very next request of the client must find them so.
+// node is the fronts' interface to the broker. A topic change returns only after its queues are opened or deleted
+// locally, because the client's next request depends on that.
 type node struct{ b *Broker }
 
 var (
@@ -26,27 +26,28 @@ var (
 // ID is this node's id.
 func (n node) ID() image.NodeID { return n.b.id() }
 
-// NodeID is ID for the other front.
+// NodeID is ID under the name that the other front uses.
 func (n node) NodeID() image.NodeID { return n.ID() }
 
-// Image is the newest metadata.
+// Image returns the latest metadata image.
 func (n node) Image() *image.Image { return n.b.shards.image() }
 
-// Barrier returns when Image has all that was committed before the call.
+// Barrier waits until Image includes every change committed before the call.
 func (n node) Barrier(ctx context.Context) error { return n.b.meta.Barrier(ctx) }
 
-// Changed tells of newer metadata.
+// Changed returns a channel that is closed when the metadata is newer than after.
 func (n node) Changed(after uint64) <-chan struct{} { return n.b.meta.Changed(after) }
 
 // Store is this node's replica of a shard.
 func (n node) Store(id image.ShardID) (*rocketcore.Store, bool) { return n.b.shards.store(id) }
 
-// settled waits until the shards are in step with the image that a change gave.
+// awaitQueues waits until the local shards are in sync with the current image.
 func (n node) settled(ctx context.Context) error {
 	return n.b.shards.assign.settled(ctx, n.Image().Version())
 }
 
-// Propose puts a command into the metadata log. When it returns, this node's image has the change, and new queues take appends.
+// Propose appends a command to the metadata log. When it returns, the local image includes the change and new queues
+// accept appends.
 func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) {
 	opensQueues := false
 	switch cmd := cmd.(type) {
@@ -69,7 +70,7 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 	return result, err
 }
 
-// DataDir is the data directory, and the free and all bytes of its disk, -1 where that can't be told.
+// DataDir returns the data directory and the free and total bytes of its disk, or -1 if they are unknown.
 func (n node) DataDir() (dir string, free, total int64) {
 	dir = n.b.opts.DataDir
 	if full, err := filepath.Abs(dir); err == nil && n.b.opts.FS == (vfs.Disk{}) {
@@ -82,10 +83,10 @@ func (n node) DataDir() (dir string, free, total int64) {
 	return dir, int64(min(f, math.MaxInt64)), int64(min(t, math.MaxInt64))
 }
 
-// quorumTimeout bounds the question to the quorum's leader.
+// quorumTimeout limits the status request to the quorum leader.
 const quorumTimeout = time.Second
 
-// Quorum is the metadata quorum as its leader sees it.
+// Quorum returns the state of the metadata quorum as seen by its leader.
 func (n node) Quorum() kafkacompat.Quorum {
 	ctx, cancel := context.WithTimeout(n.b.ctx, quorumTimeout)
 	defer cancel()
@@ -95,7 +96,7 @@ func (n node) Quorum() kafkacompat.Quorum {
 	for _, m := range known.Members {
 		member := kafkacompat.QuorumMember{Node: m.Node, LogEnd: int64(m.Last) + 1, LastFetch: -1, LastCaughtUp: -1}
 		if known.Leader == image.NoNode && m.Node != n.ID() && n.b.peers != nil {
-			m.Active = n.b.peers.mesh.Reached(int32(m.Node)) == nil // nobody else knows
+			m.Active = n.b.peers.mesh.Reached(int32(m.Node)) == nil // there is no leader to report this
 		}
 		if m.Active {
 			member.LastFetch = now
@@ -112,13 +113,14 @@ func (n node) Quorum() kafkacompat.Quorum {
 	return q
 }
 
-// AllocateProducerIDs takes a block of producer ids.
+// AllocateProducerIDs allocates a block of producer ids.
 func (n node) AllocateProducerIDs(ctx context.Context) (first int64, count int, err error) {
 	return n.b.meta.AllocateProducerIDs(ctx)
 }
 
-// topicMessageBytes is the most that a topic's max.message.bytes may be: what this node can store, whatever its own message.max.bytes says.
-// Nodes of earlier versions take no more than theirs from each other.
+// topicMessageBytes returns the upper bound of a topic's max.message.bytes: the largest message that this node can
+// store, regardless of its message.max.bytes. Builds before 0.1.0 do not accept messages above their own limit from
+// peers.
 func (b *Broker) topicMessageBytes() int32 {
 	o := b.now()
 	if !controller.LargeMessages(b.meta.Image()) {

@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// defaultNodePort is where nodes listen for each other by custom.
+// defaultNodePort is the conventional port of the controller listener.
 const defaultNodePort = 9093
 
-// listenToNodes gives a broker that follows controllers a listener by which the other nodes reach it, if it has none: in Kafka they use one of
-// those for clients, and its files name no other. It is told by the name of the machine that those give to other brokers.
+// addControllerListener adds a listener for peer connections to a broker-only node that has none. Kafka brokers use a
+// client listener for that, so their configurations list no other. The new listener advertises the host of the
+// inter-broker listener.
 func (o *Options) listenToNodes(given []GivenSetting, chosen map[*Setting]GivenSetting) error {
 	name := string(Controller)
 	valueOf := func(setting string) (value string) {
@@ -25,7 +26,7 @@ func (o *Options) listenToNodes(given []GivenSetting, chosen map[*Setting]GivenS
 		name = strings.ToUpper(names[0])
 	}
 	if o.listener(name) >= 0 {
-		return nil // validate says what is wrong with it
+		return nil // validate reports the error
 	}
 	beside := o.listener(strings.ToUpper(cmp.Or(valueOf("inter.broker.listener.name"), string(Kafka))))
 	if beside < 0 {
@@ -37,5 +38,5 @@ func (o *Options) listenToNodes(given []GivenSetting, chosen map[*Setting]GivenS
 	}
 	o.Listeners = append(slices.Clone(o.Listeners), l)
 	protocols, _, _ := FindSetting("listener.security.protocol.map")
-	return protocols.field.set(o, chosen[protocols].Value) // which says whether it is secured
+	return protocols.field.set(o, chosen[protocols].Value) // determines whether it uses TLS
 }

@@ -10,19 +10,21 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A shard's new leader reports itself to the metadata quorum. While that has no leader itself, the image names the old one, and clients
-// would not find the new one although the shard works. So fronts get the image with the leaders that this node's replicas know.
+// A shard's new leader reports itself to the metadata quorum. While the quorum has no leader, the image still names the
+// old one, and clients would not find the new leader although the shard works. The fronts therefore get an image
+// overlaid with the leaders that the local replicas have observed.
 
-// observedImage is an image with what this node knows better.
+// observedImage is an image overlaid with this node's more recent observations.
 type observedImage struct {
 	of, with *image.Image
-	changed  []*image.Shard // what differs, by id
+	changed  []*image.Shard // the shards that differ, ordered by id
 }
 
-// observeInterval is the time between two looks at what nobody tells of: which nodes answer, and whose turn it is.
+// observeInterval is the polling interval for changes without a notification: peer reachability and the leader
+// rotation.
 const observeInterval = 500 * time.Millisecond
 
-// noteLeaders has observe look whenever a replica here knows another leader, until ctx ends or the replica stops.
+// watchLeaders wakes observe whenever a local replica sees a new leader, until ctx is done or the replica stops.
 func (s *shards) noteLeaders(ctx context.Context, log *raftlog.Log) {
 	for {
 		changed := log.LeaderChanged()
@@ -37,7 +39,7 @@ func (s *shards) noteLeaders(ctx context.Context, log *raftlog.Log) {
 	}
 }
 
-// observe keeps the image that fronts see up to date, until ctx ends.
+// observe keeps the fronts' image up to date until ctx is done.
 func (s *shards) observe(ctx context.Context) {
 	look := time.NewTicker(observeInterval)
 	defer look.Stop()
@@ -72,12 +74,12 @@ func (s *shards) observeOnce(img *image.Image) {
 	}
 }
 
-// alike says whether fronts see the same of a shard.
+// sameLeadership reports whether two versions of a shard look the same to the fronts.
 func alike(a, b *image.Shard) bool {
 	return a.ID == b.ID && a.Leader == b.Leader && a.Term == b.Term && slices.Equal(a.Behind, b.Behind)
 }
 
-// known are the shards of which this node knows better than the image who answers for them.
+// overrides returns the shards for which this node has better leader information than the image.
 func (s *shards) known(img *image.Image) (changed []*image.Shard) {
 	lost := s.outage.Load()
 	for shard := range img.Shards() {
@@ -100,7 +102,7 @@ func (s *shards) known(img *image.Image) (changed []*image.Shard) {
 	return changed
 }
 
-// newerLeader returns a shard with the leader of a newer term than the image says, nil if there is none.
+// newerLeader returns the shard with the leader of a newer term than the image's, or nil if there is none.
 func (s *shards) newerLeader(known *image.Shard, store *rocketcore.Store) *image.Shard {
 	leader, term := store.Log().Leader()
 	if leader == 0 || int64(term) <= known.Term {
@@ -115,13 +117,14 @@ func (s *shards) newerLeader(known *image.Shard, store *rocketcore.Store) *image
 	return &next
 }
 
-// Without a majority nobody leads a shard. Clients are to be told why they can't write, rather than to wait for a node that is down: so
-// they are led to a replica that says so.
+// A shard without a majority has no leader. Clients should get an error that explains why writes fail instead of
+// waiting for a node that is down, so they are routed to a surviving replica.
 
-// survivor returns a shard whose leader is down with the first replica that is left in its place, nil if there is nothing to change.
+// survivor returns the shard with the first surviving replica in place of a leader that is down, or nil if nothing
+// changes.
 func survivor(known *image.Shard, away []image.NodeID) *image.Shard {
 	if known.Leader != image.NoNode && !slices.Contains(away, known.Leader) {
-		return nil // it says so itself
+		return nil // the leader reports the error itself
 	}
 	left := slices.DeleteFunc(slices.Clone(known.Replicas), func(r image.Replica) bool { return slices.Contains(away, r.Node) })
 	if len(left) == 0 {
@@ -133,15 +136,16 @@ func survivor(known *image.Shard, away []image.NodeID) *image.Shard {
 	return &next
 }
 
-// A node that reaches neither a shard's leader nor the metadata quorum can't tell whether the others are down or it is cut off, while they
-// go on. So it answers for the shard, and now and then names each of the others, where clients would find out.
+// A node that reaches neither a shard's leader nor the metadata quorum cannot distinguish an outage of the others from
+// its own network partition. It therefore advertises itself as the leader, and periodically advertises each other
+// replica so that clients can discover a working majority.
 const (
 	ownTurn    = 25 * time.Second
 	othersTurn = 2 * time.Second
 )
 
-// inTurn returns a shard that has been without a leader for so long with who is to answer for it now, and with those replicas in sync
-// that can be reached.
+// rotateLeader returns a leaderless shard with the node to advertise at this point of the rotation. Only reachable
+// replicas are shown as in sync.
 func (s *shards) inTurn(img *image.Image, known *image.Shard, leaderless time.Duration) *image.Shard {
 	away := s.b.away(img)
 	next := *known
@@ -161,7 +165,7 @@ func (s *shards) inTurn(img *image.Image, known *image.Shard, leaderless time.Du
 	return &next
 }
 
-// image is the newest metadata, with what this node's replicas know better.
+// image returns the latest metadata, overlaid with the local replicas' observations.
 func (s *shards) image() *image.Image {
 	img := s.b.meta.Image()
 	if now := s.observed.Load(); now != nil && now.of == img {

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// openToOthers are the listeners at which clients of other machines may do everything without showing who they are.
+// unprotectedListeners returns the listeners on which remote clients have full access without authentication.
 func (o *Options) openToOthers() (names []string) {
 	if o.Permissions.On && !slices.Contains(authorizer.ParsePrincipals(o.Permissions.SuperUsers), wire.Anonymous) {
 		return nil
@@ -22,7 +22,7 @@ func (o *Options) openToOthers() (names []string) {
 	return names
 }
 
-// takesAnonymous says whether a listener lets clients read and write who don't show who they are.
+// acceptsAnonymous reports whether a listener lets unauthenticated clients read and write.
 func (o *Options) takesAnonymous(l Listener) bool {
 	known := l.SASL || l.TLS && o.tlsOf(l).ClientAuth == ownCertificate
 	switch l.Protocol {
@@ -36,16 +36,16 @@ func (o *Options) takesAnonymous(l Listener) bool {
 	return !known
 }
 
-// isThisMachine says whether nobody but this machine reaches what is bound to a host.
+// isLoopback reports whether a socket bound to host is reachable only from this machine.
 func isThisMachine(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return strings.EqualFold(host, "localhost") || err == nil && address.Unmap().IsLoopback()
 }
 
-// warnIfOpen says it once at each start, and names the first step.
+// warnIfOpen logs a warning at startup if there are unprotected listeners.
 func (b *Broker) warnIfOpen() {
 	if names := b.opts.openToOthers(); len(names) > 0 {
-		b.log.Warn("whoever reaches the node may do everything: duolog user add makes a user, the first step to close it (docs/security.md#close-an-open-cluster)",
+		b.log.Warn("remote clients have full access without authentication; to secure the cluster, start with duolog user add (docs/security.md#close-an-open-cluster)",
 			"listeners", strings.Join(names, ","))
 	}
 }

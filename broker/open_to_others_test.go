@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestOpenToOthers: what only this machine reaches is nobody else's, and whoever is asked for a name is known.
+// Loopback listeners and listeners that require authentication count as protected.
 func TestOpenToOthers(t *testing.T) {
 	for _, test := range []struct{ settings, want string }{
 		{"", ""},
@@ -18,7 +18,7 @@ func TestOpenToOthers(t *testing.T) {
 		{"listeners=SSL://:1 ssl.keystore.location=node.pem", "SSL"},
 		{"listeners=SSL://:1 ssl.keystore.location=node.pem ssl.truststore.location=ca.pem ssl.client.auth=required", ""},
 		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require", "ROCKETMQ"},
-		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing", "ROCKETMQ"}, // any certificate will do
+		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing", "ROCKETMQ"}, // unverified certificates are accepted
 		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing tls.server.authClient=true", ""},
 		{"listeners=ROCKETMQ://:1,GRPC://:2 authenticationEnabled=true rocketmq.password.key.file=key", ""},
 		{"listeners=PLAINTEXT://:1 super.users=User:ANONYMOUS authorizer.class.name=" + standardAuthorizer, "PLAINTEXT"},

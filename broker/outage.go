@@ -14,36 +14,36 @@ import (
 	"github.com/duolog/duolog/protocol/peer"
 )
 
-// A partition takes writes while a majority of its replicas is in reach. Where it is not, all that a node tells says so: /readyz, /healthz,
-// the metrics, the log, and answers to clients.
+// A partition accepts writes while a majority of its replicas is reachable. Otherwise the node reports the outage
+// everywhere: in /readyz, /healthz, the metrics, the log and responses to clients.
 
-// outageInterval is the time between two looks for partitions that take no writes.
+// outageInterval is the interval between checks for unavailable partitions.
 const outageInterval = 500 * time.Millisecond
 
-// outage is what can't be written to, as far as this node can tell.
+// outage describes the shards that are unavailable for writes, as seen from this node.
 type outage struct {
 	shards     map[image.ShardID]bool
-	names      []string // of the shards
-	partitions []string // the first ones, by name
+	names      []string // shard names
+	partitions []string // the names of the first few partitions
 	count, all int
-	held       int            // those of which this node has a replica
+	held       int            // affected partitions with a local replica
 	here       bool           // this node has a replica of one of the shards
-	away       []image.NodeID // who would have to come back
+	away       []image.NodeID // the nodes that must come back
 }
 
-// maxNamedPartitions are named in a sentence about more.
+// maxNamedPartitions limits how many partitions an outage message lists.
 const maxNamedPartitions = 3
 
-// A condition is logged once it has lasted for so many checks. Counting checks instead of time keeps a process that was
-// paused from reporting the state that it finds in the moment when it resumes.
+// A condition is logged once it has persisted for this many checks. Counting checks instead of time keeps a paused
+// process from reporting the transient state that it sees when it resumes.
 const (
 	outageChecks = 3
 	quorumChecks = 7 // longer than an election takes
 )
 
-// condition debounces the log messages about something that is checked periodically.
+// condition debounces the log messages of a periodic check.
 type condition struct {
-	checks int    // consecutive ones in which it held
+	checks int    // consecutive unhealthy checks
 	logged string // the reason that was logged last; "" if there is none
 }
 
@@ -69,7 +69,7 @@ func (h *health) stopping() bool {
 	return h.doing == "stopping"
 }
 
-// watchOutage looks for partitions that take no writes, until ctx ends.
+// watchOutage checks for unavailable partitions until ctx is done.
 func (s *shards) watchOutage(ctx context.Context) {
 	var unavailable condition
 	for range ticks.Every(ctx, outageInterval) {
@@ -87,7 +87,7 @@ func (s *shards) watchOutage(ctx context.Context) {
 	}
 }
 
-// findOutage returns nil while all is well.
+// findOutage returns nil if all shards are available.
 func (s *shards) findOutage() *outage {
 	img := s.b.meta.Image()
 	away := s.b.away(img)
@@ -114,8 +114,8 @@ func (s *shards) findOutage() *outage {
 	return o
 }
 
-// away are the nodes that don't answer. The quorum's leader hears of them; where there is none in reach, this node goes by its own
-// connections.
+// unreachableNodes returns the nodes that do not respond. Normally these are the nodes that the quorum leader has
+// fenced; without a reachable quorum leader, this node uses its own connections.
 func (b *Broker) away(img *image.Image) (nodes []image.NodeID) {
 	alone := b.peers != nil && !b.meta.InTouch()
 	for n := range img.Nodes() {
@@ -126,8 +126,9 @@ func (b *Broker) away(img *image.Image) (nodes []image.NodeID) {
 	return nodes
 }
 
-// takesWrites says whether a shard has a leader with a majority. A replica here that hears of a leader knows that it has. One that does not
-// may be cut off, or not be a member yet, while the others go on: then it counts what the metadata say, as for shards that are elsewhere.
+// acceptsWrites reports whether a shard has a leader with a majority. A local replica that hears from a leader proves
+// that it has. A replica that does not may be partitioned, or not a member yet, while the others continue; the metadata
+// then decides, as for remote shards.
 func (s *shards) takesWrites(shard *image.Shard, away []image.NodeID) bool {
 	if store, here := s.store(shard.ID); here {
 		own, member := shard.ReplicaOn(s.b.id())
@@ -178,19 +179,19 @@ func (o *outage) countPartitions(img *image.Image, s *shards) {
 	}
 }
 
-// String says what can't be written to, why, and what to do; "" for nil.
+// String describes the unavailable partitions, the cause and the remedy. It returns "" for nil.
 func (o *outage) String() string {
 	if o == nil {
 		return ""
 	}
-	what := "nothing can be written"
+	what := "no partition accepts writes"
 	switch {
 	case o.count == 0 && len(o.names) == 1: // a shard without partitions may still coordinate groups and transactions
 		what = fmt.Sprintf("shard %s is unavailable (it has no partitions)", o.names[0])
 	case o.count == 0:
 		what = fmt.Sprintf("shards %s are unavailable (they have no partitions)", strings.Join(o.names, ", "))
 	case o.count < o.all:
-		what = fmt.Sprintf("%d of %d partitions take no writes (%s", o.count, o.all, strings.Join(o.partitions, ", "))
+		what = fmt.Sprintf("%d of %d partitions are unavailable for writes (%s", o.count, o.all, strings.Join(o.partitions, ", "))
 		if o.count > len(o.partitions) {
 			what += ", …"
 		}
@@ -202,7 +203,8 @@ func (o *outage) String() string {
 	return what + ": " + missing(o.away)
 }
 
-// unsafe says why no other node may be stopped now, "" if one may: this node's replicas lack something, or too few others are left.
+// stopBlocker returns the reason why no other node can safely be stopped, or "": local replicas are lagging, or too few
+// other replicas are left.
 func (s *shards) unsafe() string {
 	if o := s.outage.Load(); o != nil && o.here {
 		return o.String()
@@ -210,7 +212,7 @@ func (s *shards) unsafe() string {
 	return s.catchingUp()
 }
 
-// shutdownLevel is the log level for a step of a graceful shutdown that needs other nodes and has failed. That is expected
+// shutdownLevel returns the log level for a failed shutdown step that needs other nodes. Such a failure is expected
 // when the whole cluster shuts down.
 func (b *Broker) shutdownLevel() slog.Level {
 	if b.meta.InTouch() {
@@ -219,18 +221,18 @@ func (b *Broker) shutdownLevel() slog.Level {
 	return slog.LevelInfo
 }
 
-// lacks is what does not work although this node does.
+// degradedReason describes what is unavailable although this node is running.
 func (b *Broker) lacks() string {
 	partitions, quorum := b.shards.outage.Load().String(), b.lacksQuorum()
 	if partitions == "" || quorum == "" {
 		return partitions + quorum
 	}
-	return partitions + "; " + leaderlessQuorum // what to do has been said
+	return partitions + "; " + leaderlessQuorum // partitions already includes the remedy
 }
 
-const leaderlessQuorum = "the metadata quorum has no leader in reach: topics, groups' settings and nodes can't be changed, and no node can start"
+const leaderlessQuorum = "the metadata quorum has no reachable leader: topics, group settings and nodes cannot be changed, and no node can start"
 
-// lacksQuorum tells that the metadata quorum is out of reach: shards are served all the same.
+// quorumProblem describes why the metadata quorum is unreachable, or returns "". Shards are still served without it.
 func (b *Broker) lacksQuorum() string {
 	if b.peers == nil {
 		return ""
@@ -246,7 +248,7 @@ func (b *Broker) lacksQuorum() string {
 		}
 		err := b.peers.mesh.Reached(int32(v))
 		if refused := (*peer.RefusedError)(nil); errors.As(err, &refused) {
-			return fmt.Sprintf("node %d refuses this one: %s", v, b.withCommand(refused.Sentence))
+			return fmt.Sprintf("node %d rejects this node: %s", v, b.withCommand(refused.Sentence))
 		}
 		if err != nil {
 			away = append(away, v)
@@ -256,12 +258,12 @@ func (b *Broker) lacksQuorum() string {
 	case len(away) > 0:
 		return leaderlessQuorum + ": " + missing(away)
 	case meta == nil:
-		return "" // it is just being looked for
+		return "" // startup is still looking for the quorum
 	}
 	return leaderlessQuorum
 }
 
-// quorumVoters are those that the metadata name or, until they are known, the settings.
+// quorumVoters returns the voters from the metadata or, until that is loaded, from the settings.
 func (b *Broker) quorumVoters() (voters []image.NodeID) {
 	if meta := b.metadata.Load(); meta != nil {
 		if q, known := meta.Image().Quorum(); known {
@@ -279,34 +281,34 @@ func (b *Broker) quorumVoters() (voters []image.NodeID) {
 	return voters
 }
 
-// watchQuorum logs why the metadata quorum is out of reach, also while this node starts and waits for it, until ctx ends.
+// watchQuorum logs why the metadata quorum is unreachable, including during startup, until ctx is done.
 func (b *Broker) watchQuorum(ctx context.Context) {
 	var unavailable condition
 	previous := ""
 	for range ticks.Every(ctx, outageInterval) {
 		reason := b.lacksQuorum()
 		if reason == leaderlessQuorum && previous != reason {
-			unavailable.checks = 0 // the last voter has just become reachable, so the election only begins
+			unavailable.checks = 0 // the last voter just became reachable, so the election is only starting
 		}
 		previous = reason
 		switch raised, cleared := unavailable.update(reason, quorumChecks); {
 		case raised && !b.health.stopping():
 			b.log.Warn("no metadata quorum", "why", reason)
 		case cleared:
-			b.log.Info("the metadata quorum is in reach again")
+			b.log.Info("metadata quorum is reachable again")
 		}
 	}
 }
 
-// missing says which nodes don't answer, and what to do about it.
+// describeUnreachable names the nodes that do not respond, with the remedy.
 func missing(nodes []image.NodeID) string {
 	if len(nodes) == 1 {
-		return fmt.Sprintf("node %d does not answer; start it, or mend the network between", nodes[0])
+		return fmt.Sprintf("node %d does not respond; start it, or check the network", nodes[0])
 	}
 	names := make([]string, len(nodes))
 	for i, n := range nodes {
 		names[i] = fmt.Sprint(n)
 	}
 	last := len(names) - 1
-	return fmt.Sprintf("nodes %s and %s don't answer; start them, or mend the network between", strings.Join(names[:last], ", "), names[last])
+	return fmt.Sprintf("nodes %s and %s do not respond; start them, or check the network", strings.Join(names[:last], ", "), names[last])
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// metric is the value of a metric without labels, as /metrics shows it.
+// metric returns the value of an unlabelled metric from /metrics.
 func metric(b *Broker, name string) string {
 	w := httptest.NewRecorder()
 	b.metrics.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
@@ -32,7 +32,7 @@ func metric(b *Broker, name string) string {
 	return ""
 }
 
-// liveness is what /healthz answers.
+// liveness returns the response of /healthz.
 func liveness(b *Broker) (int, string) {
 	w := httptest.NewRecorder()
 	b.health.serveHealthz(w, httptest.NewRequest("GET", "/healthz", nil))
@@ -41,8 +41,8 @@ func liveness(b *Broker) (int, string) {
 
 const offline = "kafka_controller_kafkacontroller_offlinepartitionscount"
 
-// TestTwoOfThreeNodesAreDown: the one that is left says that nothing can be written, and for whom it waits, whoever asks; and that all is
-// well when another one is back.
+// The remaining node reports on every interface that writes are unavailable and which nodes are down, and reports
+// recovery when one returns.
 func TestTwoOfThreeNodesAreDown(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
@@ -69,7 +69,7 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 	}
 	batch := message.Build([]message.Record{{Value: []byte("v"), Timestamp: 1}}, message.BuildOptions{})
 	for number, home := range topic.Queues {
-		// Clients are led here, and told why.
+		// Clients are routed to this node and get an error that explains the outage.
 		await(t, "the node answers for all partitions", func() bool {
 			shard, _ := node{left}.Image().Shard(home.Shard)
 			return shard.Leader == 3 && len(node{left}.Image().InSync(shard)) == 1
@@ -92,8 +92,8 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 	await(t, "all is well", func() bool { code, _ := readiness(left); return code == 200 && metric(left, offline) == "0" })
 }
 
-// TestAShardsMajorityIsDown: of five nodes two are down that have most replicas of one shard. The others name its partitions, and lead
-// clients to the node that has the last replica of it.
+// Two of five nodes are down, and one shard loses its majority. The other nodes name its partitions, and route clients
+// to its last replica.
 func TestAShardsMajorityIsDown(t *testing.T) {
 	options := someNodes(t, 5)
 	nodes := openTogether(t, options)
@@ -132,14 +132,14 @@ func TestAShardsMajorityIsDown(t *testing.T) {
 			putAnywhere(t, nodes[2:], topic, number)
 		}
 	}
-	// Who removes a node now would keep the last but one replica of a shard from coming back.
+	// Removing a node now would prevent the shard from regaining its majority.
 	_, err := node{nodes[2]}.Propose(patience(t), &controller.RemoveNode{Node: 1})
 	if !errors.Is(err, controller.ErrNodeInUse) || !strings.Contains(err.Error(), "start node 1 again") {
 		t.Errorf("node 1 is removed while a shard needs it: %v", err)
 	}
 }
 
-// TestAStartWithoutAMajority says for whom it waits.
+// A node that starts without a majority reports which nodes it is waiting for.
 func TestAStartWithoutAMajority(t *testing.T) {
 	options := threeNodes(t)
 	for _, b := range openTogether(t, options) {
@@ -148,7 +148,7 @@ func TestAStartWithoutAMajority(t *testing.T) {
 	awaitSentence(t, options[0], "nodes 2 and 3 don't answer; start them")
 }
 
-// TestARemovedNodeReturns: it waits for a cluster that knows it no more, and says so, and what to do.
+// A removed node that restarts waits, and reports the cause and the remedy.
 func TestARemovedNodeReturns(t *testing.T) {
 	options := someNodes(t, 4)
 	for i := range options {
@@ -165,7 +165,7 @@ func TestARemovedNodeReturns(t *testing.T) {
 	openTogether(t, options[3:])
 }
 
-// TestAnOldMetadataLog: a restarted old copy of a node is told what to do.
+// A node restarted from a stale copy of its data gets an error with the remedy.
 func TestAnOldMetadataLog(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	err := b.oldDirectory(fmt.Errorf("metadata log: %w", raftlog.ErrUnclean))
@@ -177,7 +177,7 @@ func TestAnOldMetadataLog(t *testing.T) {
 	}
 }
 
-// TestANewDiskIsNoAlarm: a node that gets copies of what it had says what it does, and warns of nothing.
+// A node that recovers its replicas onto a new disk logs its progress without warnings.
 func TestANewDiskIsNoAlarm(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)

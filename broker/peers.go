@@ -22,46 +22,47 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// What nodes ask each other, besides peer.Introductions.
+// Peer services, in addition to peer.Introductions.
 const (
-	serviceMetadata peer.Service = 1 // the metadata quorum's own
+	serviceMetadata peer.Service = 1 // metadata quorum requests
 	serviceFiles    peer.Service = 2 // files of a log's snapshot
 	serviceShard    peer.Service = 3 // commands for a shard's leader
-	serviceRoom     peer.Service = 4 // whether there is room for writes
-	serviceClients  peer.Service = 5 // what the nodes' RocketMQ fronts tell each other
-	serviceWhere    peer.Service = 6 // where a node is reached
+	serviceRoom     peer.Service = 4 // whether a node has disk space for writes
+	serviceClients  peer.Service = 5 // requests between RocketMQ fronts
+	serviceWhere    peer.Service = 6 // address lookup of a node
 	serviceBackup   peer.Service = 7 // copies of a shard's log
-	serviceUnread   peer.Service = 8 // what groups have to read in queues
+	serviceUnread   peer.Service = 8 // consumer lag in queues
 
-	serviceClientLists peer.Service = 9  // RocketMQ's clients, as nodes and coordinators list them
-	serviceLeaders     peer.Service = 10 // what leaders of shards do for others (package leader)
-	serviceRelay       peer.Service = 11 // Kafka requests of the HTTP API's callers
-	serviceSurvey      peer.Service = 12 // figures for the HTTP API
+	serviceClientLists peer.Service = 9  // RocketMQ client lists of nodes and coordinators
+	serviceLeaders     peer.Service = 10 // requests to shard leaders (package leader)
+	serviceRelay       peer.Service = 11 // Kafka requests of HTTP API callers
+	serviceSurvey      peer.Service = 12 // statistics for the HTTP API
 	serviceRepair      peer.Service = 13 // repair of corrupt files (raftlog.RepairPeer)
 )
 
-// Voter is a node of a new cluster's metadata quorum.
+// Voter is an initial member of a new cluster's metadata quorum.
 type Voter struct {
 	NodeID  int32
 	Address string // host:port of its CONTROLLER listener
 }
 
-// peers is this node's way to the other nodes: it carries the messages of the metadata log and of all shards, and requests.
+// peers connects this node to the other nodes. It carries the raft messages of the metadata log and of all shards, and
+// requests.
 type peers struct {
 	b    *Broker
 	mesh *peer.Mesh
 
-	serving sync.WaitGroup // the listener
+	serving sync.WaitGroup // the listener's goroutine
 
 	mu    sync.RWMutex
 	logs  map[raftlog.UID]*raftlog.Log // guarded by mu
-	heard map[heard]image.NodeID       // guarded by mu; where replicas are that this node has not read of yet
+	heard map[heard]image.NodeID       // guarded by mu; the nodes of replicas, learned from their messages
 
-	// For nodes that know each other by controller.quorum.bootstrap.servers.
+	// Discovery through controller.quorum.bootstrap.servers.
 	began  time.Time
-	places map[int32]string // guarded by mu; which node is at which of the addresses
-	looked time.Time        // guarded by mu; when they were asked last
-	caller peer.Identity    // guarded by mu; a node of a cluster that looked for this one, which belongs to none
+	places map[int32]string // guarded by mu; each node's bootstrap address
+	looked time.Time        // guarded by mu; when the addresses were last probed
+	caller peer.Identity    // guarded by mu; a cluster member that connected while this node had no cluster
 }
 
 type heard struct {
@@ -71,7 +72,7 @@ type heard struct {
 
 var _ kraft.Network = (*peers)(nil)
 
-// newPeers returns nil for a node that no other one can reach.
+// newPeers returns nil for a node without a controller listener.
 func newPeers(b *Broker) *peers {
 	if b.listener(Controller) == nil {
 		return nil
@@ -92,14 +93,14 @@ func newPeers(b *Broker) *peers {
 	return p
 }
 
-// Locate lets address go by the metadata, as soon as they are there.
+// Locate makes the metadata available to address lookups.
 func (p *peers) Locate(meta *kraft.Node) { p.b.metadata.Store(meta) }
 
-// whereTimeout bounds the question to one node where another one is.
+// addressLookupTimeout limits one address lookup at another node.
 const whereTimeout = time.Second
 
-// address finds a node, by the help of others if need be: it may have joined while this one was away. If it leads the quorum by now,
-// this one has to answer it before it can learn anything.
+// address resolves a node's address, querying other nodes if necessary. The node may have joined while this one was
+// down, and if it now leads the quorum, this node must respond to it before it can receive any metadata.
 func (p *peers) address(node int32) (string, error) {
 	if address, ok := p.place(node); ok {
 		return address, nil
@@ -122,7 +123,7 @@ func (p *peers) address(node int32) (string, error) {
 	return "", err
 }
 
-// others are the nodes that this one could ask for something.
+// others returns all other known nodes.
 func (p *peers) others() (nodes []int32) {
 	for _, v := range p.b.opts.Voters {
 		nodes = append(nodes, v.NodeID)
@@ -139,16 +140,17 @@ func (p *peers) others() (nodes []int32) {
 	return slices.DeleteFunc(slices.Compact(nodes), func(n int32) bool { return n == p.b.opts.NodeID })
 }
 
-// answerWhere tells another node where one is reached.
+// handleAddress serves another node's address lookup.
 func (p *peers) answerWhere(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) != 4 {
-		return nil, errors.New("the request names no node")
+		return nil, errors.New("address request has no node id")
 	}
 	address, err := p.known(int32(binary.BigEndian.Uint32(body)))
 	return []byte(address), err
 }
 
-// known finds a node where controller.quorum.voters says, or where it is registered or, before that, was admitted.
+// knownAddress returns a node's address from controller.quorum.voters, its registration, or its admission to the
+// quorum.
 func (p *peers) known(node int32) (string, error) {
 	for _, v := range p.b.opts.Voters {
 		if v.NodeID == node {
@@ -172,8 +174,9 @@ func (p *peers) known(node int32) (string, error) {
 	return "", fmt.Errorf("node %d is not registered and not in controller.quorum.voters", node)
 }
 
-// accept refuses a node whose data directory is not the one that the cluster knows, so that it is told why it gets no answers. Only
-// the quorum's leader can say that: another node may have been away, and must listen to a leader that it does not know yet.
+// accept rejects a node whose data directory is not the one that the cluster knows, so that the node learns why it gets
+// no responses. Only the quorum leader can decide this: another node may have stale metadata, and must accept a leader
+// that it does not know yet.
 func (p *peers) accept(who peer.Identity) error {
 	if who.Cluster != "" && p.mesh.Identity().Cluster == "" {
 		p.mu.Lock()
@@ -190,28 +193,29 @@ func (p *peers) accept(who peer.Identity) error {
 	} else if q, ok := meta.Image().Quorum(); ok {
 		m, member := q.Member(image.NodeID(who.Node))
 		if !member {
-			return fmt.Errorf("node %d was removed from the cluster; to have it join again, stop it and %s", who.Node, beginAnew)
+			return fmt.Errorf("node %d was removed from the cluster; to rejoin, stop it and %s", who.Node, beginAnew)
 		}
 		known = m.Directory
 	}
 	if known != who.Directory {
-		return fmt.Errorf("node %d comes with data directory %s, the cluster knows it with %s: there are two nodes with this node.id, or it is an old disk; then stop it and %s",
+		return fmt.Errorf("node %d has data directory %s, but is registered with %s: either two nodes share this node.id, or the disk is stale; if it is, stop the node and %s",
 			who.Node, image.FormatUUID(who.Directory), image.FormatUUID(known), beginAnew)
 	}
 	return nil
 }
 
-// deliver gives a message to its log, if that is open here.
+// deliver passes a raft message to its log, if the log is open.
 func (p *peers) deliver(from peer.Identity, log [16]byte, message []byte, where *memory.Block) {
 	if l := p.log(log); l != nil {
 		p.hear(from, log, message)
 		if err := l.Step(message, where); err != nil && !errors.Is(err, raftlog.ErrOtherReplica) {
-			p.b.log.Warn("a message of another node is refused", "node", from.Node, "err", err)
+			p.b.log.Warn("rejected raft message from peer", "node", from.Node, "err", err)
 		}
 	}
 }
 
-// gone tells the logs that a node had replicas of whose process has ended, so that they elect another leader at once if it led.
+// peerExited notifies the logs with a replica on a node that its process has exited, so that they elect a new leader
+// immediately if it led.
 func (p *peers) gone(node int32) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -222,7 +226,8 @@ func (p *peers) gone(node int32) {
 	}
 }
 
-// hear notes on which node a replica is. A new replica has no metadata to read it in, and must answer all the same.
+// recordSender records which node hosts a replica. A new replica has no metadata in which to look this up, but must
+// still respond.
 func (p *peers) hear(from peer.Identity, log raftlog.UID, message []byte) {
 	replica, ok := raftlog.Sender(message)
 	who, node := heard{log, replica}, image.NodeID(from.Node)
@@ -249,26 +254,26 @@ func (p *peers) log(uid raftlog.UID) *raftlog.Log {
 	return p.logs[uid]
 }
 
-// Attach gives a log the messages that others send for it.
+// Attach routes incoming messages for uid to a log.
 func (p *peers) Attach(uid raftlog.UID, log *raftlog.Log) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.logs[uid] = log
 }
 
-// detach ends what Attach began.
+// detach reverses Attach.
 func (p *peers) detach(uid raftlog.UID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.logs, uid)
 }
 
-// Identify says who this node is.
+// Identify sets this node's identity.
 func (p *peers) Identify(id kraft.Identity) {
 	p.mesh.SetIdentity(peer.Identity{Cluster: id.ClusterID, Node: int32(id.NodeID), Directory: id.Directory})
 }
 
-// Serve sets who answers for the metadata quorum.
+// Serve registers the metadata quorum's request handlers.
 func (p *peers) Serve(introduce, answer func(context.Context, []byte) ([]byte, error)) {
 	handler := func(f func(context.Context, []byte) ([]byte, error)) peer.Handler {
 		return func(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) { return f(ctx, body) }
@@ -277,12 +282,12 @@ func (p *peers) Serve(introduce, answer func(context.Context, []byte) ([]byte, e
 	p.mesh.Handle(serviceMetadata, handler(answer))
 }
 
-// Introduce asks a node that may belong to no cluster yet.
+// Introduce sends a request to a node that may not belong to a cluster yet.
 func (p *peers) Introduce(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
 	return p.mesh.Call(ctx, int32(to), peer.Introductions, false, body)
 }
 
-// Call asks a node of the metadata quorum.
+// Call sends a request to a member of the metadata quorum.
 func (p *peers) Call(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
 	answer, err := p.mesh.Call(ctx, int32(to), serviceMetadata, false, body)
 	if errors.Is(err, peer.ErrUnreachable) || errors.Is(err, peer.ErrBusy) {
@@ -291,12 +296,13 @@ func (p *peers) Call(ctx context.Context, to image.NodeID, body []byte) ([]byte,
 	return answer, err
 }
 
-// Ask gives the RocketMQ front of another node a message.
+// Ask sends a request to the RocketMQ front of another node.
 func (p *peers) Ask(ctx context.Context, node image.NodeID, bulk bool, message []byte) ([]byte, error) {
 	return p.ask(ctx, node, serviceClients, bulk, message)
 }
 
-// ask has another node answer. Its errors tell what was not done from what may have been.
+// call sends a request to another node. Its errors distinguish a request that was not sent from one with an unknown
+// outcome.
 func (p *peers) ask(ctx context.Context, node image.NodeID, service peer.Service, bulk bool, message []byte) ([]byte, error) {
 	answer, err := p.mesh.Call(ctx, int32(node), service, bulk, message)
 	switch {
@@ -308,7 +314,7 @@ func (p *peers) ask(ctx context.Context, node image.NodeID, service peer.Service
 	return answer, err
 }
 
-// serveClients lets the RocketMQ front answer other nodes.
+// serveClients registers the RocketMQ front's handlers for peer requests.
 func (p *peers) serveClients(l *clientLists) {
 	p.mesh.Handle(serviceClients, func(ctx context.Context, from peer.Identity, message []byte) ([]byte, error) {
 		return l.rocket.Answer(ctx, image.NodeID(from.Node), message)
@@ -316,7 +322,7 @@ func (p *peers) serveClients(l *clientLists) {
 	p.mesh.Handle(serviceClientLists, l.serve)
 }
 
-// newLeaders returns what this node does for others as the leader of shards, and asks others for. They reach it by serveLeaders.
+// newLeaders returns the services that shard leaders provide. serveLeaders exposes them to other nodes.
 func newLeaders(b *Broker) *leader.Services {
 	if b.peers == nil {
 		return leader.New(b.id(), node{b}.Image, nil)
@@ -332,12 +338,12 @@ func (p *peers) serveLeaders(all *leader.Services) {
 	})
 }
 
-// Transport carries the messages of a log.
+// Transport returns the raft transport of a log.
 func (p *peers) Transport(uid raftlog.UID, home func(raftlog.ReplicaID) image.NodeID) raftlog.Transport {
 	return &transport{p: p, uid: uid, home: home}
 }
 
-// transport is the way of one log to its other replicas.
+// transport connects one log to its other replicas.
 type transport struct {
 	p    *peers
 	uid  raftlog.UID
@@ -346,7 +352,7 @@ type transport struct {
 
 var _ raftlog.Fetcher = (*transport)(nil)
 
-// node is where a replica is.
+// node returns the node that hosts a replica.
 func (t *transport) node(replica raftlog.ReplicaID) image.NodeID {
 	if node := t.home(replica); node != image.NoNode {
 		return node
@@ -364,19 +370,19 @@ func (t *transport) Send(to raftlog.ReplicaID, m raftlog.Message) {
 	}
 }
 
-// fileTimeout bounds the reading of one part of a snapshot's file.
+// fileTimeout limits the read of one chunk of a snapshot file.
 const fileTimeout = 5 * time.Second
 
-// fileHead is what stands before a file's name in a request: the log's uid, the offset, the number of bytes.
+// fileHead is the size of the header before the file name in a request: the log's uid, the offset and the length.
 const fileHead = 16 + 8 + 4
 
-// maxFilePart bounds what one request may read.
+// maxFilePart limits the bytes that one request can read.
 const maxFilePart = 4 << 20
 
 func (t *transport) FetchFile(from raftlog.ReplicaID, file string, off int64, buf []byte) (int, error) {
 	node := t.node(from)
 	if node == image.NoNode {
-		return 0, fmt.Errorf("the node of replica %d is not known", from)
+		return 0, fmt.Errorf("node of replica %d is unknown", from)
 	}
 	buf = buf[:min(len(buf), maxFilePart)]
 	request := append(make([]byte, 0, fileHead+len(file)), t.uid[:]...)
@@ -389,43 +395,43 @@ func (t *transport) FetchFile(from raftlog.ReplicaID, file string, off int64, bu
 		return 0, err
 	}
 	if len(part) > len(buf) {
-		return 0, fmt.Errorf("node %d answers with %d bytes of %d", node, len(part), len(buf))
+		return 0, fmt.Errorf("node %d returned %d bytes, more than the %d requested", node, len(part), len(buf))
 	}
 	return copy(buf, part), nil
 }
 
-// answerFile reads a part of a snapshot's file for another node.
+// handleFileRead reads a chunk of a snapshot file for another node.
 func (p *peers) answerFile(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) < fileHead {
-		return nil, errors.New("the request for a file is cut off")
+		return nil, errors.New("file request is truncated")
 	}
 	log := p.log(raftlog.UID(body[:16]))
 	if log == nil {
-		return nil, errors.New("the log is not open here")
+		return nil, errors.New("log is not open on this node")
 	}
 	off, size := int64(binary.LittleEndian.Uint64(body[16:])), binary.LittleEndian.Uint32(body[24:])
 	if size > maxFilePart {
-		return nil, fmt.Errorf("%d bytes of a file, at most %d", size, maxFilePart)
+		return nil, fmt.Errorf("read of %d bytes exceeds the limit of %d", size, maxFilePart)
 	}
 	buf := make([]byte, size)
 	n, err := log.ReadSnapshotFile(string(body[fileHead:]), off, buf)
 	return buf[:n], err
 }
 
-// open lets other nodes in, long before clients.
+// open starts accepting peer connections, long before client connections.
 func (p *peers) open(d *boundListener) {
 	p.serving.Go(func() {
 		if err := d.wire.Serve(wire.Handler(p.mesh.Serve)); err != nil {
-			p.b.fail(fmt.Errorf("listener %s has stopped: %w", d.Name, err))
+			p.b.fail(fmt.Errorf("listener %s stopped: %w", d.Name, err))
 		}
 	})
 }
 
-// close ends all connections with other nodes, after the logs.
+// close closes all peer connections. The logs must already be closed.
 func (p *peers) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = p.b.listener(Controller).wire.Close(ctx) // what is cut is cut
+	_ = p.b.listener(Controller).wire.Close(ctx) // connections still open are closed forcibly
 	p.mesh.Close()
 	p.serving.Wait()
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// standardAuthorizer is the class of Apache Kafka's that decides by the rules of the metadata, as nodes do.
+// standardAuthorizer is the Apache Kafka class that authorizes with the ACLs in the metadata, as duolog does.
 const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// Permissions say whether clients need permissions, and who has them all.
+// AuthorizerOptions configures client authorization.
 type Permissions struct {
 	On                bool
 	SuperUsers        string // principals, separated by semicolons: User:admin;User:backup
-	AllowWithoutRules bool   // everybody may use what no rule is about
+	AllowWithoutRules bool   // allow all clients to access resources without ACLs
 }
 
-// authorizerField takes the authorizers of Apache Kafka that decide by the cluster's rules, those of old versions, too.
+// authorizerField accepts Apache Kafka's ACL authorizers, including those of older versions.
 type authorizerField struct{}
 
 func (authorizerField) kind() controller.ConfigType { return controller.TypeString }
@@ -39,41 +39,41 @@ func (authorizerField) set(o *Options, text string) error {
 		o.Permissions.On = text != ""
 		return nil
 	}
-	return fmt.Errorf("authorizer %q is not served, because Java classes are not run; %s is", text, standardAuthorizer)
+	return fmt.Errorf("authorizer %q is not supported because Java classes cannot be loaded; use %s", text, standardAuthorizer)
 }
 
 func (p *Permissions) validate() error {
 	if !p.On && p.SuperUsers != "" {
-		return errors.New("super.users says who may do everything, but permissions are not served without authorizer.class.name: everybody might")
+		return errors.New("super.users is set but authorizer.class.name is not, so all clients would have full access")
 	}
 	for _, principal := range authorizer.ParsePrincipals(p.SuperUsers) {
 		if kind, name, ok := strings.Cut(principal, ":"); !ok || kind == "" || name == "" || strings.Contains(name, ",User:") {
-			return fmt.Errorf("super.users has %q, must be principals as User:admin, separated by semicolons", principal)
+			return fmt.Errorf("super.users contains %q; expected principals such as User:admin, separated by semicolons", principal)
 		}
 	}
 	return nil
 }
 
-// newAuthorizer makes what all listeners for clients ask.
+// newAuthorizer creates the authorizer shared by all client listeners.
 func newAuthorizer(b *Broker) *authorizer.Authorizer {
 	a := authorizer.New(authorizer.Options{Now: b.opts.Now, Logger: b.log, Metrics: b.metrics})
 	p := b.opts.Permissions
 	super := authorizer.ParsePrincipals(p.SuperUsers)
 	a.Configure(authorizer.Settings{On: p.On, SuperUsers: super, AllowWithoutRules: p.AllowWithoutRules})
 	if p.On && len(super) == 0 && !p.AllowWithoutRules {
-		b.log.Warn("clients need permissions, and nobody may give them: super.users names who may")
+		b.log.Warn("authorization is enabled without super.users, so no client can create ACLs")
 	}
 	return a
 }
 
-// permitted serves HTTP clients that may do something with the cluster.
+// requireClusterOp wraps an HTTP handler with an authorization check for an operation on the cluster.
 func (b *Broker) permitted(o image.Operation, serve http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !b.authorizer.Settings().On {
 			serve.ServeHTTP(w, r)
 			return
 		}
-		img := new(image.Image) // until the metadata is open there are no rules
+		img := new(image.Image) // there are no ACLs until the metadata is open
 		if meta := b.metadata.Load(); meta != nil {
 			img = meta.Image()
 		}
@@ -85,7 +85,7 @@ func (b *Broker) permitted(o image.Operation, serve http.Handler) http.Handler {
 			return
 		}
 		if !b.authorizer.May(img, who, o, image.ClusterResource, image.ClusterName) {
-			answer(w, http.StatusForbidden, fmt.Sprintf("%q may not %v the cluster; duolog acl explain says why", who.Principal, o))
+			answer(w, http.StatusForbidden, fmt.Sprintf("%q is not authorized to %v the cluster; run duolog acl explain for details", who.Principal, o))
 			return
 		}
 		serve.ServeHTTP(w, r)

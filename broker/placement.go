@@ -8,16 +8,16 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-// withPlacement gives the metadata quorum this node's settings and usage for the placement of replicas.
+// withPlacement adds this node's replica placement policy and disk usage to the quorum's configuration.
 func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 	c.Policy = func() kraft.Policy {
 		o := b.now()
 		return kraft.Policy{ReplicationFactor: o.ReplicationFactor, Balance: !o.NoBalancer, Interval: o.BalancerInterval}
 	}
 	c.Usage = b.usage
-	moves := b.metrics.Counters("duolog_shard_moves_total", "Moves of shards that this node has started, by reason.", "reason")
+	moves := b.metrics.Counters("duolog_shard_moves_total", "Shard moves started by this node, by reason.", "reason")
 	for _, reason := range placement.MoveReasons {
-		moves.With(string(reason)) // from zero, or a rate would miss the first move
+		moves.With(string(reason)) // initialize to zero, or a rate would miss the first move
 	}
 	c.Moved = func(reason placement.Reason) { moves.With(string(reason)).Inc() }
 	gauge := func(name, help string, read func(*image.Image) int) {
@@ -28,7 +28,7 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 			return 0
 		})
 	}
-	gauge("duolog_shards_moving", "Shards of the cluster whose replicas are being changed.", func(img *image.Image) (n int) {
+	gauge("duolog_shards_moving", "Shards of the cluster whose replicas are being reassigned.", func(img *image.Image) (n int) {
 		for s := range img.Shards() {
 			if s.Moving() {
 				n++
@@ -36,16 +36,16 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 		}
 		return n
 	})
-	gauge("duolog_shards_rack_violations", "Shards of the cluster that could be spread over the racks more evenly.",
+	gauge("duolog_shards_rack_violations", "Shards of the cluster that could be spread more evenly across racks.",
 		func(img *image.Image) int { return len(placement.RackViolations(placement.FromImage(img))) })
-	gauge("duolog_replica_skew", "Replicas of shards on the node with the most, minus those on the node with the fewest.",
+	gauge("duolog_replica_skew", "Difference between the highest and lowest number of shard replicas per node.",
 		func(img *image.Image) int { skew, _ := placement.Skew(placement.FromImage(img)); return skew })
-	gauge("duolog_leader_skew", "Preferred leaderships of the node with the most, minus those of the node with the fewest.",
+	gauge("duolog_leader_skew", "Difference between the highest and lowest number of preferred leaderships per node.",
 		func(img *image.Image) int { _, skew := placement.Skew(placement.FromImage(img)); return skew })
 	return c
 }
 
-// usage offers only the space below the low watermark, so that a move does not bring the disk near its limit.
+// usage reports only the space below the low watermark as free, so that a move does not bring the disk near its limit.
 func (b *Broker) usage() kraft.Usage {
 	u := kraft.Usage{Free: placement.Unlimited, Shards: map[image.ShardID]int64{}}
 	if s := b.disk.monitor.State(); s.Total > 0 {

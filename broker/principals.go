@@ -9,23 +9,24 @@ import (
 	"strings"
 )
 
-// principalRules make names of users of the names in their certificates, by the rules of ssl.principal.mapping.rules: the first that fits counts.
+// principalRules map a certificate's distinguished name to a user name, as configured by ssl.principal.mapping.rules.
+// The first matching rule wins.
 type principalRules []principalRule
 
 type principalRule struct {
-	pattern *regexp.Regexp // of the whole name; nil fits each, and leaves it as it is
-	becomes string         // a template of package regexp
+	pattern *regexp.Regexp // matches the whole name; nil matches every name and leaves it unchanged
+	becomes string         // a regexp.Expand template
 	spelled func(string) string
 }
 
-// ruleText is a rule, as Kafka reads it (SslPrincipalMapper), with the comma behind it.
+// ruleText matches one rule in the syntax of Kafka's SslPrincipalMapper, including the trailing comma.
 var ruleText = regexp.MustCompile(`^(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)`)
 
 func parsePrincipalRules(text string) (rules principalRules, err error) {
 	for rest := strings.Trim(text, ", \t"); rest != ""; rest = strings.TrimLeft(rest, ", \t") {
 		found := ruleText.FindStringSubmatch(rest)
 		if found == nil {
-			return nil, fmt.Errorf("%q begins no rule of the form RULE:pattern/replacement/ or DEFAULT", rest)
+			return nil, fmt.Errorf("%q does not start with a rule of the form RULE:pattern/replacement/ or DEFAULT", rest)
 		}
 		rest = rest[len(found[0]):]
 		rule := principalRule{spelled: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[found[4]]}
@@ -40,7 +41,7 @@ func parsePrincipalRules(text string) (rules principalRules, err error) {
 	return rules, nil
 }
 
-// apply makes the name of a user. Without rules a name stays as it is.
+// apply returns the user name. Without rules, the name is unchanged.
 func (r principalRules) apply(name string) (string, error) {
 	for _, rule := range r {
 		if rule.pattern == nil {
@@ -57,13 +58,13 @@ func (r principalRules) apply(name string) (string, error) {
 		return user, nil
 	}
 	if len(r) > 0 {
-		return "", fmt.Errorf("no rule of ssl.principal.mapping.rules fits the name in the client's certificate, %s", name)
+		return "", fmt.Errorf("no rule in ssl.principal.mapping.rules matches the client certificate's subject %s", name)
 	}
 	return name, nil
 }
 
-// template translates a replacement of Java's: $12 is group 12 if there is one, else group 1 with a 2 behind it, and a backslash takes the meaning
-// from what follows.
+// template translates a Java replacement string: $12 is group 12 if that exists, otherwise group 1 followed by "2". A
+// backslash escapes the next character.
 func template(replacement string, groups int) string {
 	var out strings.Builder
 	for i := 0; i < len(replacement); i++ {
@@ -94,7 +95,7 @@ func template(replacement string, groups int) string {
 	return out.String()
 }
 
-// namePart is one attribute of a distinguished name, and namePartsSET those that stand together.
+// namePart is one attribute of a distinguished name, and namePartsSET is one relative distinguished name.
 type namePart struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
@@ -102,18 +103,18 @@ type namePart struct {
 
 type namePartsSET []namePart
 
-// nameWords are the attributes that RFC 2253 has words for.
+// attributeKeywords are the attribute keywords of RFC 2253.
 var nameWords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
 }
 
-// distinguishedName writes the name in a certificate as Java does (X500Principal.getName, RFC 2253), because rules and permissions of Kafka's users
-// are made for that.
+// distinguishedName formats a certificate's subject as Java does (X500Principal.getName, RFC 2253), because existing
+// Kafka mapping rules and ACLs depend on that format.
 func distinguishedName(der []byte) (string, error) {
 	var parts []namePartsSET
 	if _, err := asn1.Unmarshal(der, &parts); err != nil {
-		return "", fmt.Errorf("the name in the client's certificate can't be read: %w", err)
+		return "", fmt.Errorf("cannot parse the client certificate's subject: %w", err)
 	}
 	slices.Reverse(parts)
 	var name []string
@@ -139,7 +140,7 @@ func (p namePart) String() string {
 	return word + "=" + escapeName(value)
 }
 
-// escapeName puts a backslash before what has a meaning in names, and before blanks at both ends.
+// escapeName escapes special characters, and leading and trailing spaces.
 func escapeName(value string) string {
 	var out strings.Builder
 	first, last := len(value)-len(strings.TrimLeft(value, " \r")), len(strings.TrimRight(value, " \r"))

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestPrincipalsOfCertificates: the rules and names are those that Apache Kafka's SslPrincipalMapper gives.
+// The expected names are those that Apache Kafka's SslPrincipalMapper returns.
 func TestPrincipalsOfCertificates(t *testing.T) {
 	const alice = "CN=Alice,OU=Service Users,O=Shop,C=DE"
 	for _, test := range []struct{ rules, want string }{
@@ -41,7 +41,7 @@ func TestPrincipalsOfCertificates(t *testing.T) {
 	}
 }
 
-// TestNamesInCertificates: they are written as Java's X500Principal.getName does.
+// Distinguished names are formatted as by Java's X500Principal.getName.
 func TestNamesInCertificates(t *testing.T) {
 	email := pkix.AttributeTypeAndValue{Type: asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 1}, Value: asn1.RawValue{Tag: asn1.TagIA5String, Bytes: []byte("a@b")}}
 	name := func(parts ...pkix.RelativeDistinguishedNameSET) []byte {
@@ -70,7 +70,7 @@ func TestNamesInCertificates(t *testing.T) {
 	}
 }
 
-// FuzzPrincipals: no rule and no certificate causes a panic, and a common name can't pass for several attributes.
+// No rule or certificate causes a panic, and a common name cannot impersonate several attributes.
 func FuzzPrincipals(f *testing.F) {
 	f.Add(`RULE:^CN=(.*?),.*$/a\$1$12\/$3/L, DEFAULT`, "alice,OU=ops", []byte("0\x0c1\x0a0\x08\x06\x03U\x04\x03\x13\x01a"))
 	f.Add("RULE:(a)|(b)/$2$/U", `a\`, []byte{})

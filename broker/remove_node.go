@@ -9,11 +9,11 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// leaderPatience is how long the removal of a node waits for shards to elect leaders without it.
+// removalLeaderTimeout is how long the removal of a node waits for its shards to elect other leaders.
 const leaderPatience = 5 * time.Second
 
-// mayForget refuses to remove a node while a shard with a replica there has no leader. Only that replica could give it one, and may have
-// records that no other one has; a node that was removed can't bring it back.
+// checkRemovable rejects the removal of a node while a shard with a replica on it has no leader. Only that replica
+// could restore the majority, it may hold records that no other replica has, and a removed node cannot bring it back.
 func (s *shards) mayForget(ctx context.Context, id image.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
 	defer cancel()
@@ -30,7 +30,7 @@ func (s *shards) mayForget(ctx context.Context, id image.NodeID) error {
 			leads = s.takesWrites(shard, away)
 		}
 		if !leads {
-			return fmt.Errorf("%w: shard %q has no leader without node %d, and would lose what only that node has; start node %d again, and remove it once duolog doctor finds nothing wrong",
+			return fmt.Errorf("%w: shard %q has no leader without node %d and would lose data that only this node has; restart node %d, and remove it once duolog doctor reports no problems",
 				controller.ErrNodeInUse, shard.Name, id, id)
 		}
 	}

@@ -13,31 +13,32 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A replica that finds out that it has lost what it acknowledged, by a power failure in async mode or by lost writes, must not go
-// on under its id: the others count on it. Nor can one go on whose log is not the others', as after a restore from copies that were made
-// one after another. It begins anew, empty and under another one, if they can do without it. While nobody
-// else leads the shard that is refused: a start ends with the reason, a node that runs tries again and goes on with its other shards.
-// A corrupt replica keeps its id and its data until it is repaired: see repair.go.
+// A replica that has lost acknowledged entries, through a power failure in async mode or lost writes, must not continue
+// under its id, because the other replicas rely on those entries. Neither can a replica whose log has diverged, as
+// after a restore from copies made at different times. Such a replica is recreated empty under a new id if the others
+// can do without it. This is rejected while no other replica leads the shard: startup then fails with the reason, and a
+// running node retries while it serves its other shards. A corrupt replica keeps its id and data until it is repaired:
+// see repair.go.
 
-// loss is why a replica can't go on.
+// loss records why a replica cannot continue.
 type loss struct {
 	replica uint64
 	why     error
 }
 
-// errForked says that the history of a replica is not that of its shard's leader.
-var errForked = errors.New("the replica's log is not the leader's")
+// errForked means that a replica's log has diverged from its leader's.
+var errForked = errors.New("the replica's log has diverged from the leader's")
 
-// canRenew says whether the others may have what this error tells of.
+// canRecreate reports whether recreating the replica from the other replicas could resolve err.
 func (s *shards) canRenew(err error) bool {
 	return s.b.peers != nil && (errors.Is(err, raftlog.ErrUnclean) || errors.Is(err, raftlog.ErrSnapshotTooLarge))
 }
 
-// forkInterval is the time between two looks at whether this node's replicas have the same log as their leaders.
+// forkInterval is the interval between checks for replicas that have diverged from their leaders.
 const forkInterval = 500 * time.Millisecond
 
-// leaveForks gives up replicas whose log is not that of a leader which serves, until ctx ends: with the leader there is a majority, so
-// that what only this replica has can't be had back by waiting.
+// discardDiverged discards replicas whose log has diverged from that of a serving leader, until ctx is done. That
+// leader has a majority, so waiting cannot bring back the entries that only this replica has.
 func (s *shards) leaveForks(ctx context.Context) {
 	for range ticks.Every(ctx, forkInterval) {
 		for id, store := range *s.open.Load() {
@@ -46,8 +47,7 @@ func (s *shards) leaveForks(ctx context.Context) {
 			if fork == nil || !ok || shard.Leader == s.b.id() || shard.Term < int64(fork.Term) {
 				continue
 			}
-			s.b.log.Error("what only this replica had is given up, because the other replicas have gone on without it. "+
-				"If it came from a backup, that still has it", "shard", shard.Name, "entries", fork.Entries(), "why", fork.String())
+			s.b.log.Error("discarding diverged entries because the other replicas continued without them. If they were restored from a backup, the backup still has them", "shard", shard.Name, "entries", fork.Entries(), "why", fork.String())
 			s.giveUp(shard, store, fmt.Errorf("%w: %v", errForked, fork))
 		}
 	}
@@ -68,32 +68,32 @@ func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcor
 	}
 	why := store.Log().Failed()
 	if open, _ := s.store(shard.ID); why == nil || ctx.Err() != nil || open != store {
-		return // it was closed on purpose
+		return // closed deliberately
 	}
 	if s.canRepair(why) {
 		s.reopen(ctx, shard, store)
 		return
 	}
 	if _, kept := shard.KeptOn(s.b.id()); !kept || !s.canRenew(why) {
-		s.b.fail(fmt.Errorf("shard %s has stopped: %w", shard.Name, s.b.integrity.Advise(why)))
+		s.b.fail(fmt.Errorf("shard %s stopped: %w", shard.Name, s.b.integrity.Advise(why)))
 		return
 	}
 	s.giveUp(shard, store, why)
 }
 
-// giveUp closes a replica that can't go on, and has follow begin it anew.
+// discard closes a replica that cannot continue, and makes follow recreate it.
 func (s *shards) giveUp(shard *image.Shard, store *rocketcore.Store, why error) {
 	replica := uint64(store.Log().Status().Replica)
 	s.b.peers.detach(raftlog.UID(shard.UID))
 	s.remove(shard.ID)
-	_ = store.Close() // why it ends is known
+	_ = store.Close() // the cause is already known
 	s.mu.Lock()
 	s.losses[shard.ID] = loss{replica, why}
 	s.mu.Unlock()
 	s.again.Notify()
 }
 
-// lost is why a replica must begin anew, nil if it need not.
+// lost returns the reason why a replica must be recreated, or nil.
 func (s *shards) lost(id image.ShardID, replica image.Replica) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,15 +103,15 @@ func (s *shards) lost(id image.ShardID, replica image.Replica) error {
 	return nil
 }
 
-// renewTimeout bounds the wait for the metadata quorum.
+// recreateTimeout limits the wait for the metadata quorum.
 const renewTimeout = 10 * time.Second
 
-// renew begins a replica anew, with a copy of what the others have.
+// recreate replaces a replica with a new one that copies its data from the others.
 func (s *shards) renew(shard *image.Shard, replica image.Replica, why error) error {
 	ctx, cancel := context.WithTimeout(s.b.ctx, renewTimeout)
 	defer cancel()
 	if _, err := s.b.meta.Propose(ctx, &controller.RenewReplica{Shard: shard.ID, Node: s.b.id(), Replica: replica.ID}); err != nil {
-		return fmt.Errorf("%w (and the replica can't begin anew: %w)", why, err)
+		return fmt.Errorf("%w (and the replica cannot be recreated: %w)", why, err)
 	}
 	renewed, ok := s.b.meta.Image().Shard(shard.ID)
 	if !ok {
@@ -122,8 +122,8 @@ func (s *shards) renew(shard *image.Shard, replica image.Replica, why error) err
 		return why
 	}
 	s.renewed.Add(1)
-	s.b.log.Warn("a replica begins anew, with a copy of the others'", "shard", shard.Name, "why", why)
-	if err := s.b.opts.FS.RemoveAll(s.dir(shard.ID)); err != nil || !kept { // it was to go in any case
+	s.b.log.Warn("recreating replica from the other replicas", "shard", shard.Name, "why", why)
+	if err := s.b.opts.FS.RemoveAll(s.dir(shard.ID)); err != nil || !kept { // !kept: the replica was being removed anyway
 		return err
 	}
 	return s.openOne(renewed, next)

@@ -16,10 +16,10 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// Package raftlog detects and repairs corruption. The node carries its requests, reopens a replica whose files were
-// replaced, and keeps a replica that does not open out of service while it is repaired.
+// Package raftlog detects and repairs corruption. The node transports its requests, reopens a replica whose files were
+// replaced, and keeps a replica that fails to open out of service during the repair.
 
-// newIntegrity makes the record of corrupt files that the logs of a node share, and exports it as metrics.
+// newIntegrity creates the registry of corrupt files that a node's logs share, and exports it as metrics.
 func newIntegrity(o *Options, registry *metrics.Registry) *raftlog.Integrity {
 	in := &raftlog.Integrity{
 		OfflineRepair: "duolog log repair --data-dir " + o.DataDir, InjectedNoRepair: o.Scrub.InjectedNoRepair,
@@ -72,11 +72,11 @@ func (p *peers) serveRepair(ctx context.Context, _ peer.Identity, body []byte) (
 	return p.b.integrity.ServeRepair(p.b.opts.FS, uid, body[len(uid):])
 }
 
-// errCorruptReplica rejects leadership.
+// errCorruptReplica rejects a leadership transfer to a corrupt replica.
 var errCorruptReplica = errors.New("the replica has a corrupt file")
 
-// soundReplica returns an error if the replica of the log with this uid is corrupt. Older nodes send no uid; then any
-// corrupt replica counts.
+// checkReplica returns an error if the replica of the log with this uid is corrupt. Builds before 0.1.0 send no uid;
+// then any corrupt replica counts.
 func (p *peers) soundReplica(uid []byte) error {
 	corrupt := len(p.b.integrity.Corruptions()) > 0
 	if len(uid) == len(raftlog.UID{}) {
@@ -94,7 +94,7 @@ func (s *shards) canRepair(err error) bool {
 	return raftlog.IsCorrupt(err) && s.b.peers != nil && len(s.b.peers.others()) > 0
 }
 
-// setRepairing keeps follow from opening a shard, or lets it do so again.
+// setRepairing sets whether a shard is under repair, during which follow does not open it.
 func (s *shards) setRepairing(id image.ShardID, repairing bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,8 +109,8 @@ func (s *shards) isRepairing(id image.ShardID) bool {
 	return s.repairing[id]
 }
 
-// reopen closes a replica, which installs a replacement for its corrupt files if one is ready, and has follow open it
-// again. If corruption has stopped the replica, that is repaired in between.
+// reopen closes a replica, which installs the replacement for its corrupt files if one is ready, and makes follow open
+// it again. If corruption stopped the replica, it is repaired in between.
 func (s *shards) reopen(ctx context.Context, shard *image.Shard, store *rocketcore.Store) {
 	s.setRepairing(shard.ID, true)
 	defer s.setRepairing(shard.ID, false)
@@ -123,7 +123,7 @@ func (s *shards) reopen(ctx context.Context, shard *image.Shard, store *rocketco
 	}
 }
 
-// repairInBackground repairs a replica that does not open, while the node serves its other shards.
+// repairInBackground repairs a replica that fails to open, while the node serves its other shards.
 func (s *shards) repairInBackground(shard *image.Shard, replica image.Replica, cause error) {
 	s.setRepairing(shard.ID, true)
 	s.b.run(func(ctx context.Context) {

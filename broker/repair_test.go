@@ -26,7 +26,7 @@ type storedTopic struct {
 	t     *testing.T
 	nodes []*Broker
 	topic *image.Topic
-	dir   string // of the files, within a generation
+	dir   string // directory of the files, within a generation
 }
 
 const storedRecords = 8
@@ -137,7 +137,7 @@ func overwrite(t *testing.T, fs vfs.FS, file string, off int64) {
 	must.OK(t, errors.Join(readErr, err, f.Close()))
 }
 
-// read reads all records from an offset on, and fails the test if one is wrong.
+// read reads all records from an offset, and fails the test if one is wrong.
 func (s *storedTopic) read(store *rocketcore.Store, from message.Offset) error {
 	for at := from; at < storedRecords; {
 		got, err := store.Read(queue(s.topic, 0), at, rocketcore.ReadOptions{MaxBytes: 1 << 20, MinOne: true})
@@ -164,14 +164,14 @@ func (s *storedTopic) awaitSound(b *Broker) {
 
 func smallSegments(all []Options) (logs []*logtext.Text) {
 	for i := range all {
-		all[i].Cleaner.Backoff = time.Hour // files stay as the test has made them
+		all[i].Cleaner.Backoff = time.Hour // keep compaction from rewriting the test's files
 		logs = append(logs, new(logtext.Text))
 		all[i].SegmentBytes, all[i].Logger = 1<<20, slog.New(slog.NewTextHandler(logs[i], nil))
 	}
 	return logs
 }
 
-// TestCorruptReplicasAreRepaired: the leader and a follower are corrupt in different places. Only reads find it.
+// The leader and a follower are corrupt at different positions. Only reads detect the corruption.
 func TestCorruptReplicasAreRepaired(t *testing.T) {
 	for _, dir := range []string{"log", "merged", "files"} {
 		t.Run(dir, func(t *testing.T) {
@@ -202,7 +202,7 @@ func TestCorruptReplicasAreRepaired(t *testing.T) {
 	}
 }
 
-// TestCorruptReplicaRejectsLeadership: the preferred leader does not get its shard back until it is repaired.
+// A corrupt preferred leader does not regain leadership until it is repaired.
 func TestCorruptReplicaRejectsLeadership(t *testing.T) {
 	options := threeNodes(t)
 	smallSegments(options)
@@ -245,7 +245,7 @@ func TestStartRepairsCorruptLogs(t *testing.T) {
 	}
 }
 
-// TestScrubberRepairsUnreadFiles: the scrubber is enabled while the node runs, and finds what no client reads.
+// The scrubber is enabled at runtime and finds corruption in files that no client reads.
 func TestScrubberRepairsUnreadFiles(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.SegmentBytes, o.Scrub.Disabled = 1<<20, true
@@ -282,7 +282,7 @@ func TestScrubberRepairsUnreadFiles(t *testing.T) {
 	s.awaitSound(s.nodes[0])
 }
 
-// TestSingleNodeReportsCorruption: everything else is served, and errors name file, position and the repair command.
+// Intact data is still served, and errors name the file, the position and the repair command.
 func TestSingleNodeReportsCorruption(t *testing.T) {
 	for _, dir := range []string{"log", "merged", "files"} {
 		t.Run(dir, func(t *testing.T) {

@@ -28,8 +28,8 @@ func (replicationField) set(o *Options, text string) (err error) {
 	return err
 }
 
-// readReplicationFactor maps Kafka's default.replication.factor to the next number of replicas that a shard can have.
-// Values below 3 are common in files for development, and must not take redundancy away from a cluster.
+// readReplicationFactor rounds Kafka's default.replication.factor to a replica count that a shard supports. Values
+// below 3 are common in development configurations and must not reduce a cluster's redundancy.
 func readReplicationFactor(_ *Options, text string) (string, error) {
 	n, err := strconv.Atoi(strings.TrimSpace(text))
 	switch {
@@ -41,15 +41,14 @@ func readReplicationFactor(_ *Options, text string) (string, error) {
 	return "3", nil
 }
 
-// unmetReplicationFactor warns if default.replication.factor asks for more replicas than there will be.
+// unmetReplicationFactor warns if default.replication.factor exceeds the actual number of replicas.
 func (o *Options) unmetReplicationFactor(given []GivenSetting) (notes []Note) {
 	for _, a := range given {
 		n, _ := strconv.Atoi(strings.TrimSpace(a.Value))
 		switch {
 		case !strings.EqualFold(a.Name, kafkaReplicationFactor):
 		case n > 1 && !inCluster(o):
-			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %d, but a single node keeps one replica; "+
-				"name the other nodes in controller.quorum.voters", a.Name, n)})
+			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %d, but a single node keeps one replica; list the other nodes in controller.quorum.voters", a.Name, n)})
 		case n > o.ReplicationFactor:
 			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %d, but shards have at most %d replicas",
 				a.Name, n, o.ReplicationFactor)})

@@ -12,9 +12,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// reconcileRestored looks, at the first start after a restore, for committed offsets beyond the end of their queue, and takes them back
-// to it: a group's progress may be in a shard that was copied later than the queue's. A consumer would else pass over what is written
-// there next. The node is alone and leads every shard.
+// reconcileRestored runs at the first start after a restore, and rewinds committed offsets that lie beyond the end of
+// their queue. A group's offsets may be in a shard that was copied later than the queue's, and a consumer would
+// otherwise skip the next records. The node is the only one and leads every shard.
 func (b *Broker) reconcileRestored(ctx context.Context) error {
 	if !b.restored() {
 		return nil
@@ -38,11 +38,11 @@ func (b *Broker) reconcileRestored(ctx context.Context) error {
 			lowered += len(beyond)
 		}
 	}
-	b.log.Info("the node starts for the first time since it was restored", "offsets_beyond_their_queues", lowered)
+	b.log.Info("first start after restore", "offsets_beyond_their_queues", lowered)
 	return nil
 }
 
-// restored says that this is the first start after a restore.
+// restored reports whether this is the first start after a restore.
 func (b *Broker) restored() bool {
 	_, err := b.opts.FS.Size(b.restoredFile())
 	return err == nil
@@ -50,10 +50,10 @@ func (b *Broker) restored() bool {
 
 func (b *Broker) restoredFile() string { return path.Join(b.opts.DataDir, kraft.RestoredFile) }
 
-// settleTimeout is how long a start waits for transactions to end that were open when a backup was made.
+// restoredTxnTimeout is how long startup waits for the transactions that were open at backup time to complete.
 const settleTimeout = time.Minute
 
-// settleRestored ends these transactions when their coordinators are there. After that the node is like any other.
+// finishRestore completes those transactions once their coordinators are loaded, and removes the restore marker.
 func (b *Broker) settleRestored(ctx context.Context) error {
 	if !b.restored() {
 		return nil
@@ -61,9 +61,9 @@ func (b *Broker) settleRestored(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	if ended, err := b.fronts.groups.SettleTransactions(limited); err != nil {
-		b.log.Warn("transactions of the backup are still open, and hold up consumers of committed records; kafka-transactions.sh find-hanging names them", "error", err)
+		b.log.Warn("transactions from the backup are still open and block read_committed consumers; list them with kafka-transactions.sh find-hanging", "error", err)
 	} else {
-		b.log.Info("transactions that were open in the backup have ended", "partitions_and_groups", ended)
+		b.log.Info("completed transactions that were open in the backup", "partitions_and_groups", ended)
 	}
 	if err := b.opts.FS.Remove(b.restoredFile()); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (b *Broker) settleRestored(ctx context.Context) error {
 	return b.opts.FS.SyncDir(b.opts.DataDir)
 }
 
-// endOf is the end of the queue in which a group has come as far as p says.
+// endOf returns the end offset of the queue that a committed offset refers to.
 func (b *Broker) endOf(p rocketcore.CommittedOffset) (message.Offset, bool) {
 	topic, ok := b.meta.Image().TopicByID(image.UUID(p.Queue.Topic))
 	if !ok || int(p.Queue.Number) >= len(topic.Queues) {

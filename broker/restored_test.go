@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// TestOffsetsBeyondTheEnd: the first start after a restore, and no other one, takes committed offsets back to the end of their queue, so
-// that nothing is passed over which is written next.
+// Only the first start after a restore rewinds committed offsets to the end of their queue, so that consumers do not
+// skip the next records.
 func TestOffsetsBeyondTheEnd(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, testOptions(fs))

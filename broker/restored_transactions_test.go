@@ -29,7 +29,7 @@ func connectKafka(t *testing.T, b *Broker, options ...kgo.Opt) *kgo.Client {
 	return nil
 }
 
-// leave writes a record of a transaction of which no coordinator knows that it has the queue.
+// writeOrphan writes a transactional record to a queue that no coordinator has registered in the transaction.
 func leave(t *testing.T, b *Broker, topic *image.Topic, number int, producer int64, epoch int16, value string) {
 	t.Helper()
 	store, _ := node{b}.Store(topic.Queues[number].Shard)
@@ -44,8 +44,9 @@ func leave(t *testing.T, b *Broker, topic *image.Topic, number int, producer int
 	}
 }
 
-// TestTransactionsOfABackup: queues and groups may have transactions that their coordinators, whose shards were copied at another moment, have
-// not begun yet, or have ended. The first start after a restore ends them all, each as its coordinator knows.
+// Shards are copied at different times, so queues and groups can hold transactions that their coordinators have not
+// begun or have already completed. The first start after a restore completes them all according to the coordinators'
+// state.
 func TestTransactionsOfABackup(t *testing.T) {
 	ctx := patience(t)
 	fs := vfs.NewMemory()
@@ -58,7 +59,7 @@ func TestTransactionsOfABackup(t *testing.T) {
 	id, epoch, err := ended.ProducerID(ctx)
 	must.OK(t, err)
 	must.OK(t, ended.EndTransaction(ctx, kgo.TryCommit))
-	leave(t, b, topic, 1, id, epoch, "committed, too") // as if this queue had been copied before the end
+	leave(t, b, topic, 1, id, epoch, "committed, too") // as if this queue had been copied before the commit
 	leave(t, b, topic, 2, id+1000, 0, "unknown")
 
 	ongoing := connectKafka(t, b, kgo.TransactionalID("ongoing"), kgo.TransactionTimeout(10*time.Minute))

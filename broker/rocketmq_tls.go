@@ -5,21 +5,21 @@ import (
 	"fmt"
 )
 
-// RocketMQTLS is how RocketMQ's clients are served by TLS, at the port at which others are served without. The settings are RocketMQ's own, which
-// has them in tls.properties or as properties of the JVM.
+// RocketMQTLS configures TLS for RocketMQ clients, which share a port with plaintext clients. The settings are
+// RocketMQ's own, from tls.properties or JVM system properties.
 type RocketMQTLS struct {
 	Mode string // permissive, enforcing or disabled. Default permissive
-	// TLS has the files that are given for RocketMQ's clients alone. Without a certificate they are shown that of Options.TLS, or else one that the
-	// node makes for itself: RocketMQ's clients check none unless they are told to.
+	// TLS holds the files for RocketMQ clients only. Without a certificate, the node presents that of Options.TLS, or
+	// else a self-signed one: RocketMQ clients do not verify certificates by default.
 	TLS
-	CheckClients bool // take the certificates of clients only from the authorities of Truststore
+	CheckClients bool // accept only client certificates signed by a CA in Truststore
 }
 
 // The modes of tls.server.mode.
 const (
-	permissive = "permissive" // clients speak TLS or don't
-	enforcing  = "enforcing"  // they have to
-	disabled   = "disabled"   // they can't
+	permissive = "permissive" // TLS is optional
+	enforcing  = "enforcing"  // TLS is required
+	disabled   = "disabled"   // TLS is not accepted
 )
 
 func (o *Options) secureRocketMQ(l Listener) (*clientTLS, error) {
@@ -30,9 +30,9 @@ func (o *Options) secureRocketMQ(l Listener) (*clientTLS, error) {
 	t := r.TLS
 	switch {
 	case t.Keystore != "" && t.KeyFile == "" || t.Keystore == "" && t.KeyFile != "":
-		return nil, fmt.Errorf("listener %s: a certificate needs its key and a key its certificate: tls.server.certPath and tls.server.keyPath", l.Name)
+		return nil, fmt.Errorf("listener %s: tls.server.certPath and tls.server.keyPath must be set together", l.Name)
 	case r.CheckClients && t.Truststore == "":
-		return nil, fmt.Errorf("listener %s: tls.server.authClient is true, and no authority is named: tls.server.trustCertPath", l.Name)
+		return nil, fmt.Errorf("listener %s: tls.server.authClient is true, but no CA is configured: set tls.server.trustCertPath", l.Name)
 	}
 	all := o.tlsOf(l)
 	if t.Keystore == "" {

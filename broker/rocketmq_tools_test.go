@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// ask sends a request with a body and pairs of fields to the name server. It returns the answer, or the refusal as text.
+// call sends a request with a body and field pairs to the name server. It returns the response, or the error as text.
 func (a *admin) ask(code remoting.RequestCode, body string, fields ...string) (*remoting.Command, string) {
 	r := remoting.NewRequest(code)
 	r.Body = []byte(body)
@@ -27,7 +27,7 @@ func (a *admin) ask(code remoting.RequestCode, body string, fields ...string) (*
 	return answer, errorText(err)
 }
 
-// body is ask for what has to succeed.
+// body is like call for a request that must succeed.
 func (a *admin) body(code remoting.RequestCode, body string, fields ...string) string {
 	a.t.Helper()
 	answer, refusal := a.ask(code, body, fields...)
@@ -44,7 +44,8 @@ func (a *admin) syncStateSet(broker string) remoting.SyncStateSet {
 	return sets.Brokers[broker]
 }
 
-// An operator moves a broker's master and replaces a replica that is gone. Leaders may also change by themselves, so requests are repeated until they act.
+// An operator moves a broker's master and replaces a lost replica. Leaders can also change spontaneously, so requests
+// are retried until they take effect.
 func TestElectMasterAndCleanReplica(t *testing.T) {
 	options := threeNodes(t)
 	a := newAdmin(t, openTogether(t, options))
@@ -169,10 +170,10 @@ func TestExportAsJSON(t *testing.T) {
 		}
 	}
 	must.OK(t, b.Close())
-	open(t, o) // the folder does not disturb a start
+	open(t, o) // the export directory does not affect startup
 }
 
-// advisedFS notes whether the last advice about one of its files was not to read ahead.
+// advisedFS records whether the last advice on one of its files disabled read-ahead.
 type advisedFS struct {
 	vfs.FS
 	random atomic.Bool
@@ -215,7 +216,8 @@ func TestReadAheadMode(t *testing.T) {
 	}
 }
 
-// Tools go from broker to broker. What all were told is kept once, and must still go from one broker at a time.
+// Tools configure one broker at a time. A value set on all brokers is stored once, but must still be removable from one
+// broker at a time.
 func TestGroupSettingsGoBrokerByBroker(t *testing.T) {
 	a := newAdmin(t, openTogether(t, threeNodes(t)))
 	tell := func(broker int, code remoting.RequestCode, body string) (answer *remoting.Command) {

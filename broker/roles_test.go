@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// TestBrokersWithoutTheirController: brokers that have lost the metadata quorum say so and go on, also when a shard gets another
-// leader, of which they can tell nobody.
+// Brokers that lose the metadata quorum report it and keep serving, even across a shard leader change that they cannot
+// report.
 func TestBrokersWithoutTheirController(t *testing.T) {
 	options := someNodes(t, 4)
 	for i := range options {

@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestNodesWithoutReplicasOfKVConfigs: of five nodes two have no replica of the shard with the KV configs. They set and tell them all the same, and their
-// routes show what stands there of ordered topics and closed brokers.
+// Two of five nodes have no replica of the shard that holds the KV configs. They can still set and read them, and their
+// routes include the order configuration and the closed brokers stored there.
 func TestNodesWithoutReplicasOfKVConfigs(t *testing.T) {
 	nodes := openTogether(t, someNodes(t, 5))
 	ensure(t, nodes[0], "orders", 5)

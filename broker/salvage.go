@@ -15,7 +15,7 @@ func (b *Broker) checkpointForSalvage() {
 		return
 	}
 	done := make(chan error, 1)
-	go func() { // it ends at the latest when the logs are closed
+	go func() { // ends at the latest when the logs are closed
 		err := b.meta.CheckpointForSalvage()
 		for _, store := range *b.shards.open.Load() {
 			err = errors.Join(err, store.Log().CheckpointForSalvage())

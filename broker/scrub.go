@@ -20,7 +20,7 @@ type ScrubOptions struct {
 	Disabled       bool
 	Interval       time.Duration // from the start of one pass to the start of the next. Default 24 hours
 	BytesPerSecond int64         // for all logs of the node together. Default 8 MiB/s
-	// InjectedNoRepair is for the tests of test/sim alone; see raftlog.Integrity.
+	// InjectedNoRepair is used only by test/sim; see raftlog.Integrity.
 	InjectedNoRepair bool
 }
 
@@ -33,12 +33,12 @@ func (o ScrubOptions) withDefaults() ScrubOptions {
 // firstScrubDelay keeps the first pass from competing with the start of the node.
 const firstScrubDelay = time.Minute
 
-// scrubber reads all files of the node in passes, so that corruption is found while sound copies exist. It reads past
-// the page cache: that verifies the device, and evicts nothing. Between passes it has a single timer.
+// scrubber reads all files of the node in passes, so that corruption is found while intact copies exist. It bypasses
+// the page cache, which verifies the device and evicts nothing. Between passes it costs a single timer.
 type scrubber struct {
 	b            *Broker
 	reconfigured notify.Signal
-	next         time.Time // when the bytes read so far have had their time
+	next         time.Time // when the bytes read so far are paid off at the configured rate
 
 	bytes, passes metrics.Counter
 	completed     metrics.Gauge
@@ -50,7 +50,7 @@ func newScrubber(b *Broker) *scrubber {
 		bytes:  b.metrics.Counter("duolog_scrub_bytes_total", "Bytes that the scrubber has read."),
 		passes: b.metrics.Counter("duolog_scrub_passes_total", "Passes of the scrubber that verified all files."),
 		completed: b.metrics.Gauge("duolog_scrub_last_pass_timestamp_seconds",
-			"When the last complete pass of the scrubber ended; 0 if there was none since the start."),
+			"End time of the scrubber's last complete pass; 0 if there was none since startup."),
 	}
 }
 
@@ -105,7 +105,7 @@ func (s *scrubber) pass(ctx context.Context) {
 // minScrubPause keeps small reads from costing a timer each.
 const minScrubPause = 20 * time.Millisecond
 
-// throttle waits until reading so many bytes fits the rate.
+// throttle waits until the rate limit allows reading the given bytes.
 func (s *scrubber) throttle(ctx context.Context, bytes int) error {
 	s.bytes.Add(float64(bytes))
 	now := time.Now()

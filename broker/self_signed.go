@@ -12,17 +12,17 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// gRPC clients insist on TLS, so a node that was given no certificate makes one. It keeps it in the data directory, because a client that checks
-// certificates has been given that one to trust.
+// gRPC clients require TLS, so a node without a configured certificate generates one. It stores the certificate in the
+// data directory, because clients that verify certificates have been configured to trust it.
 const (
 	selfSignedFile    = "self-signed.crt"
 	selfSignedKeyFile = "self-signed.key"
-	// maxSelfSignedBytes bounds what is read of these files.
+	// maxSelfSignedBytes limits how much of these files is read.
 	maxSelfSignedBytes = 64 << 10
 )
 
-// keepSelfSigned gives the listeners without a certificate that of the data directory, if one of them is for gRPC. Where that fails they show one that
-// lasts until the node stops.
+// loadSelfSigned gives the stored self-signed certificate to the listeners without a certificate, if one of them serves
+// gRPC. If that fails, they present a temporary certificate until the node stops.
 func (b *Broker) keepSelfSigned() {
 	without := slices.DeleteFunc(slices.Clone(b.listeners), func(d *boundListener) bool { return d.tls == nil || d.tls.store != nil })
 	if !slices.ContainsFunc(without, func(d *boundListener) bool { return d.Protocol == GRPC }) {
@@ -31,12 +31,12 @@ func (b *Broker) keepSelfSigned() {
 	shown, err := b.readSelfSigned()
 	if err != nil {
 		if !errors.Is(err, vfs.ErrNotExist) {
-			b.log.Info("the node's self-signed certificate is replaced; clients that trust the old one need the new one", "file", selfSignedFile, "reason", err)
+			b.log.Info("replacing the self-signed certificate; clients that trust the old one need the new one", "file", selfSignedFile, "reason", err)
 		}
 		shown, err = b.writeSelfSigned()
 	}
 	if err != nil {
-		b.log.Warn("the node's self-signed certificate can't be kept, so clients see another one after a restart", "err", err)
+		b.log.Warn("cannot store the self-signed certificate; it will change at the next restart", "err", err)
 		return
 	}
 	for _, d := range without {
@@ -52,12 +52,13 @@ func (b *Broker) readSelfSigned() (tls.Certificate, error) {
 	}
 	shown, err := tls.X509KeyPair(certificate, key)
 	if err == nil && time.Now().After(shown.Leaf.NotAfter) {
-		err = errors.New("it has ended")
+		err = errors.New("certificate expired")
 	}
 	return shown, err
 }
 
-// writeSelfSigned replaces both files. After a crash between them they don't fit each other, and the next start replaces them again.
+// writeSelfSigned replaces both files. After a crash between the two writes they do not match, and the next start
+// replaces them again.
 func (b *Broker) writeSelfSigned() (tls.Certificate, error) {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
 	for _, a := range b.Addresses() {

@@ -11,7 +11,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A client that trusts the certificate of the first start connects after a restart. One that is damaged is replaced.
+// A client that trusts the certificate from the first start can connect after a restart. A corrupt certificate is
+// replaced.
 func TestSelfSignedCertificateIsKept(t *testing.T) {
 	fs := vfs.NewMemory()
 	o := testOptions(fs)

@@ -14,37 +14,38 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// A Setting is one thing about a node that can be set: by a file, by the environment, by a flag of `duolog start` and, if
-// it is not static, while the node runs. The table in settings_table.go has them all; everything that reads, checks, shows or
-// documents settings goes by it.
+// A Setting is one configuration option of a node. It is set by a file, the environment, a flag of `duolog start` or,
+// unless it is static, at runtime. The table in settings_table.go lists all settings and drives their parsing,
+// validation, display and documentation.
 type Setting struct {
-	Name    string // Kafka's, where Kafka has one
-	Doc     string // what it means, in sentences
+	Name    string // Kafka's name, if Kafka has the setting
+	Doc     string // description
 	Unit    string // of a number: ms, min, bytes, %
 	Choices []string
-	Least   int64 // of a number
+	Least   int64 // range of a number
 	Most    int64
-	Endless bool // -1 is no limit, and a lower number is taken for it, as Kafka does
-	Capped  bool // a larger number than Most is taken for that: Kafka's files have them to say that there is no limit
-	Static  bool // read when a node starts: a change takes effect after a restart, otherwise immediately
+	Endless bool // -1 means unlimited, and lower values are treated as -1, as in Kafka
+	Capped  bool // values above Max are capped: Kafka configs use them to mean unlimited
+	Static  bool // read at startup: a change takes effect after a restart instead of immediately
 	Single  bool // differs from node to node
 	Aliases []Alias
 
 	field field
 }
 
-// Alias is another name of a setting: an older one of Kafka's, or RocketMQ's.
+// Alias is another name of a setting: an older Kafka name, or RocketMQ's.
 type Alias struct {
 	Name  string
-	Scale int64             // units of the setting in one of the alias; 0: one
-	Words map[string]string // what the alias calls the setting's choices
-	// Yields are names that count where both are given with different values, as they do in Kafka: finer units, newer names.
+	Scale int64             // setting units per alias unit; 0 means 1
+	Words map[string]string // maps the alias's values to the setting's choices
+	// Yields lists the names that take precedence if both are set to different values, as in Kafka: finer units and
+	// newer names.
 	Yields []string
-	// read makes the setting's value of the alias's where they are not of one kind. o has its file system.
+	// read converts the alias's value if it has a different form than the setting's. o provides the file system.
 	read func(o *Options, text string) (string, error)
 }
 
-// is says whether a name is this one. In an alias, * stands for any letters.
+// matches reports whether name is this alias. A * in the alias is a wildcard.
 func (a *Alias) is(name string) bool {
 	before, behind, any := strings.Cut(strings.ToLower(a.Name), "*")
 	if !any {
@@ -54,7 +55,8 @@ func (a *Alias) is(name string) bool {
 	return len(folded) > len(before)+len(behind) && strings.HasPrefix(folded, before) && strings.HasSuffix(folded, behind)
 }
 
-// of is a value of the setting as the alias has it; false if it has no word for it, as hours for ninety minutes.
+// format converts a value of the setting to the alias's form. It returns false if the alias cannot express the value,
+// such as 90 minutes in hours.
 func (a *Alias) of(value string) (string, bool) {
 	for word, choice := range a.Words {
 		if choice == value {
@@ -68,24 +70,24 @@ func (a *Alias) of(value string) (string, bool) {
 	return strconv.FormatInt(n/a.Scale, 10), n%a.Scale == 0
 }
 
-// Section is a part of the table.
+// Section is a titled section of the settings table.
 type Section struct {
 	Title    string
 	Settings []Setting
 }
 
-// A field leads from a setting to its place in Options.
+// A field binds a setting to its value in Options.
 type field interface {
 	kind() controller.ConfigType
 	get(o *Options) string
-	// set takes a text that has passed Setting.Check. It fails where the text does not fit the other options.
+	// set stores a value that has passed Setting.Check. It fails if the value conflicts with other options.
 	set(o *Options, text string) error
 }
 
-// Settings is the table of all settings.
+// Settings returns the table of all settings.
 func Settings() []Section { return sections }
 
-// all yields every setting in the order of the table, in which they are set, too.
+// allSettings yields every setting in table order, which is also the order in which they are applied.
 func allSettings(yield func(*Setting) bool) {
 	for i := range sections {
 		for j := range sections[i].Settings {
@@ -96,7 +98,7 @@ func allSettings(yield func(*Setting) bool) {
 	}
 }
 
-// FindSetting finds a setting by any of its names, in any case. The alias is nil if it is the setting's own name.
+// FindSetting finds a setting by any of its names, ignoring case. The alias is nil for the canonical name.
 func FindSetting(name string) (*Setting, *Alias, bool) {
 	for s := range allSettings {
 		if strings.EqualFold(s.Name, name) {
@@ -111,7 +113,7 @@ func FindSetting(name string) (*Setting, *Alias, bool) {
 	return nil, nil, false
 }
 
-// SettingNames are all names of all settings.
+// SettingNames returns the names and aliases of all settings.
 func SettingNames() []string {
 	var names []string
 	for s := range allSettings {
@@ -123,10 +125,10 @@ func SettingNames() []string {
 	return names
 }
 
-// NearestSetting is the name that was probably meant, "" if none comes near.
+// NearestSetting returns the setting name closest to name, or "" if none is close.
 func NearestSetting(name string) string { return Nearest(name, SettingNames()) }
 
-// Nearest is the candidate that was probably meant by name, in whatever case, "" if none comes near.
+// Nearest returns the candidate closest to name, ignoring case, or "" if none is close.
 func Nearest(name string, candidates []string) string {
 	written := map[string]string{}
 	folded := make([]string, len(candidates))
@@ -146,10 +148,10 @@ func (s *Setting) Type() controller.ConfigType {
 	return controller.TypeInt
 }
 
-// Of is the value that options have, as text.
+// Of returns the setting's value in o as text.
 func (s *Setting) Of(o *Options) string { return s.field.get(o) }
 
-// shown is a value as others may see it.
+// redact hides the value of a password setting.
 func (s *Setting) shown(value string) string {
 	if value != "" && s.Type() == controller.TypePassword {
 		return "[hidden]"
@@ -157,13 +159,13 @@ func (s *Setting) shown(value string) string {
 	return value
 }
 
-// Default is the value that holds where nobody says otherwise.
+// Default returns the default value.
 func (s *Setting) Default() string {
 	o := Options{}.withDefaults()
 	return s.field.get(&o)
 }
 
-// Range says in words which values are allowed.
+// Range describes the allowed values.
 func (s *Setting) Range() string {
 	switch s.Type() {
 	case controller.TypeBoolean:
@@ -171,21 +173,21 @@ func (s *Setting) Range() string {
 	case controller.TypeInt, controller.TypeLong:
 		numbers := s.numbers() + unitWord(s.Unit)
 		if s.Capped && s.Most < maxRetentionMs {
-			numbers += "; more is taken for the most"
+			numbers += "; larger values are capped"
 		}
 		return numbers
 	case controller.TypeDouble:
 		return "0 to 1"
 	}
 	if len(s.Choices) > 0 && s.Choices[len(s.Choices)-1] == "" {
-		return strings.Join(s.Choices, ", ") + "nothing"
+		return strings.Join(s.Choices, ", ") + "empty"
 	}
 	return cmp.Or(strings.Join(s.Choices, ", "), "string")
 }
 
 func (s *Setting) numbers() string {
 	if s.Most >= maxRetentionMs {
-		return fmt.Sprintf("from %d", s.Least)
+		return fmt.Sprintf("at least %d", s.Least)
 	}
 	return fmt.Sprintf("%d to %d", s.Least, s.Most)
 }
@@ -197,7 +199,7 @@ func unitWord(unit string) string {
 	return " " + unit
 }
 
-// Holds says when a change takes effect.
+// TakesEffect describes when a change takes effect.
 func (s *Setting) Holds() string {
 	if s.Static {
 		return "after a restart"
@@ -205,7 +207,7 @@ func (s *Setting) Holds() string {
 	return "immediately"
 }
 
-// OtherNames are those that Kafka or RocketMQ have for the setting.
+// OtherNames returns the setting's Kafka and RocketMQ aliases.
 func (s *Setting) OtherNames() []string {
 	var names []string
 	for _, a := range s.Aliases {
@@ -214,10 +216,10 @@ func (s *Setting) OtherNames() []string {
 	return names
 }
 
-// Check gives a text the form in which the setting keeps it. by is the alias under which it was given, or nil.
+// Check validates a value and returns its canonical form. by is the alias under which it was given, or nil.
 func (s *Setting) Check(text string, by *Alias) (string, error) {
 	if text = strings.TrimSpace(text); !isText(text) {
-		return "", fmt.Errorf("%q has letters that are not UTF-8", text)
+		return "", fmt.Errorf("%q is not valid UTF-8", text)
 	}
 	switch s.Type() {
 	case controller.TypeBoolean:
@@ -227,7 +229,7 @@ func (s *Setting) Check(text string, by *Alias) (string, error) {
 	case controller.TypeDouble:
 		return checkFraction(text)
 	case controller.TypeList:
-		if len(s.Choices) > 0 { // of several words, in any order
+		if len(s.Choices) > 0 { // the order of the items is irrelevant
 			text = sortedList(text)
 		}
 	}
@@ -239,17 +241,17 @@ func (s *Setting) Check(text string, by *Alias) (string, error) {
 	}
 	i := slices.IndexFunc(s.Choices, func(choice string) bool { return strings.EqualFold(choice, text) })
 	if i < 0 {
-		return "", fmt.Errorf("%q is not allowed, allowed is %s", text, s.Range())
+		return "", fmt.Errorf("%q is not allowed; allowed values: %s", text, s.Range())
 	}
 	return s.Choices[i], nil
 }
 
-// isText says whether a value can be meant as it is. A client's bytes that were no UTF-8 have become U+FFFD on the way.
+// isText reports whether a value is valid UTF-8 without U+FFFD, which replaces a client's invalid bytes in transit.
 func isText(value string) bool {
 	return utf8.ValidString(value) && !strings.ContainsRune(value, utf8.RuneError)
 }
 
-// checkTruth takes what YAML and people write for true and false, too.
+// checkBool also accepts the common YAML spellings of true and false.
 func checkTruth(text string) (string, error) {
 	switch text = strings.ToLower(text); text {
 	case "yes", "y", "on", "enable", "enabled":
@@ -264,8 +266,8 @@ func checkTruth(text string) (string, error) {
 	return strconv.FormatBool(b), nil
 }
 
-// wholeNumber reads a number as people and tools write it: 604800000, 604_800_000, and 6.048e+08 after a tool that has but one kind of
-// numbers. That one can't hold the largest of all, and writes the next above it.
+// parseInteger accepts 604800000, 604_800_000, and 6.048e+08 from tools that have only floating-point numbers. Such
+// tools cannot represent MaxInt64 and write 2^63 instead.
 func wholeNumber(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err == nil {
@@ -276,10 +278,10 @@ func wholeNumber(text string) (int64, error) {
 	}
 	f, err := strconv.ParseFloat(text, 64)
 	switch {
-	case f == 1<<63 || err == nil && f == math.MaxFloat64: // what Kafka says where there is no limit
+	case f == 1<<63 || err == nil && f == math.MaxFloat64: // Kafka's values for unlimited
 		return math.MaxInt64, nil
 	case err != nil || f != math.Trunc(f) || math.Abs(f) > 1<<63:
-		return 0, fmt.Errorf("%q is not a whole number", text)
+		return 0, fmt.Errorf("%q is not an integer", text)
 	}
 	return int64(f), nil
 }
@@ -287,7 +289,7 @@ func wholeNumber(text string) (int64, error) {
 func checkFraction(text string) (string, error) {
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(f >= 0 && f <= 1) {
-		return "", fmt.Errorf("%q is no number from 0 to 1", text)
+		return "", fmt.Errorf("%q is not a number from 0 to 1", text)
 	}
 	return strconv.FormatFloat(f, 'g', -1, 64), nil
 }
@@ -317,7 +319,7 @@ func (s *Setting) checkNumber(text string, by *Alias) (string, error) {
 		return "", fmt.Errorf("%q is too large", text)
 	}
 	if n > 0 {
-		n *= scale // -1 is no quantity
+		n *= scale // negative values are markers and are not scaled
 	}
 	if s.Capped {
 		n = min(n, s.Most)
@@ -326,12 +328,13 @@ func (s *Setting) checkNumber(text string, by *Alias) (string, error) {
 		n = max(n, -1)
 	}
 	if n < s.Least || n > s.Most {
-		return "", fmt.Errorf("%d is not allowed, allowed is %s", n, s.Range())
+		return "", fmt.Errorf("%d is not allowed; allowed values: %s", n, s.Range())
 	}
 	return strconv.FormatInt(n, 10), nil
 }
 
-// chosenID reads broker.id, which may leave it to the node: images for Kafka with ZooKeeper say -1.
+// readBrokerID parses broker.id. The value -1, used by container images for Kafka with ZooKeeper, selects the default
+// id.
 func chosenID(_ *Options, text string) (string, error) {
 	if strings.TrimSpace(text) == "-1" {
 		return strconv.Itoa(int(Options{}.withDefaults().NodeID)), nil
@@ -339,11 +342,11 @@ func chosenID(_ *Options, text string) (string, error) {
 	return text, nil
 }
 
-// Kinds of fields.
+// boolField binds a boolean setting.
 
 func truth(at func(o *Options) *bool) field { return words{"false", "true", at} }
 
-// denial is a field that says the opposite of its setting, so that its zero value is the default.
+// negatedField binds a setting to a field that stores its negation, so that the zero value is the default.
 func denial(at func(o *Options) *bool) field { return words{"true", "false", at} }
 
 type text func(o *Options) *string
@@ -375,7 +378,7 @@ func (f fraction) set(o *Options, text string) (err error) {
 	return err
 }
 
-// policyField says what is done with old records: a list, which may be empty.
+// policyField is the cleanup policy: a list, which may be empty.
 type policyField struct{}
 
 func (policyField) kind() controller.ConfigType { return controller.TypeList }
@@ -397,7 +400,7 @@ func (policyField) set(o *Options, text string) error {
 	return nil
 }
 
-// partitionsField is also the most queues that RocketMQ's producers get, once it is set.
+// partitionsField also sets the maximum number of queues of a topic that a RocketMQ producer creates.
 type partitionsField struct{}
 
 func (partitionsField) kind() controller.ConfigType { return controller.TypeLong }
@@ -408,7 +411,7 @@ func (partitionsField) set(o *Options, text string) error {
 	return err
 }
 
-// span is a time in a unit; what is negative has no end.
+// durationField is a duration in a given unit. A negative value means infinite.
 type span struct {
 	unit time.Duration
 	at   func(o *Options) *time.Duration
@@ -431,7 +434,7 @@ func (f span) set(o *Options, text string) error {
 	return err
 }
 
-// orNone is a number whose field has a negative value for 0, because its zero value means the default.
+// orNone is a number whose field stores 0 as a negative value, because its zero value means the default.
 type orNone struct{ field }
 
 func (f orNone) get(o *Options) string {
@@ -448,7 +451,7 @@ func (f orNone) set(o *Options, text string) error {
 	return f.field.set(o, text)
 }
 
-// words is a setting with two choices, of which the first is the field's zero value.
+// choiceField is a setting with two choices. The first is the field's zero value.
 type words struct {
 	zero, other string
 	at          func(o *Options) *bool

@@ -13,561 +13,547 @@ const (
 	minuteMs = 60 * secondMs
 	hourMs   = 60 * minuteMs
 
-	maxSetting = math.MaxInt32 // where nothing else bounds a number
+	maxSetting = math.MaxInt32 // for numbers without a natural limit
 
 	rackAware = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 )
 
-// sections is the one table of settings. They are set in its order, so that one which refers to another stands below it.
+// sections is the table of all settings. They are applied in table order, so a setting must follow those that it refers
+// to.
 var sections = []Section{
-	{"The node", []Setting{{
+	{"Node", []Setting{{
 		Name: "data.dir", Static: true, field: text(func(o *Options) *string { return &o.DataDir }),
 		Doc:     "The directory for all of the node's data.",
 		Aliases: []Alias{{Name: "log.dirs", read: oneDirectory}, {Name: "log.dir", read: oneDirectory, Yields: []string{"log.dirs"}}, {Name: "storePathRootDir"}},
 	}, {
 		Name: "node.id", Static: true, Most: maxSetting, field: number[int32](func(o *Options) *int32 { return &o.NodeID }),
-		Doc: "The number of this node in its cluster.", Aliases: []Alias{{Name: "broker.id", read: chosenID}},
+		Doc: "The id of this node, unique in its cluster.", Aliases: []Alias{{Name: "broker.id", read: chosenID}},
 	}, {
 		Name: "process.roles", Static: true, field: rolesField{},
-		Doc: "broker: the node holds partitions and serves clients. controller: it can vote in the metadata quorum. By default a node does both.",
+		Doc: "The node's roles. broker: stores partitions and serves clients. controller: can vote in the metadata quorum. By default a node has both roles.",
 	}, {
 		Name: "cluster.id", Static: true, field: text(func(o *Options) *string { return &o.ClusterID }),
-		Doc: "Refuse to start if the data directory belongs to another cluster; it names a new one.",
+		Doc: "The id of the cluster. A new cluster takes this id, and the node does not start if its data directory belongs to another cluster.",
 	}, {
 		Name: "cluster.name", field: text(func(o *Options) *string { return &o.ClusterName }),
-		Doc: "The name that RocketMQ clients see as the cluster's. If it is not set, tools may also say DefaultCluster.", Aliases: []Alias{{Name: "brokerClusterName"}},
+		Doc: "The cluster name that RocketMQ clients see. If it is not set, tools can also use DefaultCluster.", Aliases: []Alias{{Name: "brokerClusterName"}},
 	}, {
 		Name: "broker.rack", Static: true, Single: true, field: text(func(o *Options) *string { return &o.Rack }),
-		Doc: "The node's zone or data centre. Kafka consumers with the same client.rack read from this node what it has a replica of.",
+		Doc: "The node's rack, zone or data center. Kafka consumers with the same client.rack fetch from this node if it has a replica.",
 	}, {
 		Name: "replica.selector.class", Choices: []string{rackAware, "none"}, field: words{rackAware, "none", func(o *Options) *bool { return &o.ReadLeaders }},
-		Doc: "Which replica a Kafka consumer with a client.rack reads from: one in its rack, or, with none, always the leader.",
+		Doc: "Selects the replica from which a Kafka consumer with a client.rack fetches: a replica in its rack or, with none, always the leader.",
 	}, {
 		Name: "log.level", Choices: []string{"debug", "info", "warn", "error"}, field: text(func(o *Options) *string { return &o.LogLevel }),
-		Doc: "The lowest level of the node's own log.",
+		Doc: "The minimum severity of log messages.",
 	}, {
 		Name: "log.format", Choices: []string{"text", "json"}, field: text(func(o *Options) *string { return &o.LogFormat }),
-		Doc: "The format of the node's own log.",
+		Doc: "The format of log messages.",
 	}, {
 		Name: "http.profile.enable", field: truth(func(o *Options) *bool { return &o.Profiles }),
-		Doc: "Serve CPU and memory profiles under /debug/pprof/ of the HTTP listener.",
+		Doc: "Serve CPU and memory profiles at /debug/pprof/ on the HTTP listener.",
 	}, {
 		Name: "metrics.max.topics", Most: 1 << 20, field: orNone{number[int](func(o *Options) *int { return &o.MetricsTopics })},
-		Doc: "How many topics, and how many pairs of a consumer group and a topic, /metrics has rows for; duolog_metrics_left_out counts the rest.",
+		Doc: "The maximum number of topics, and of group-topic pairs, exported in /metrics. duolog_metrics_left_out counts the omitted ones.",
 	}, {
 		Name: "slow.request.ms", Unit: "ms", Most: maxSetting,
 		field: orNone{span{time.Millisecond, func(o *Options) *time.Duration { return &o.SlowRequest }}},
-		Doc:   "Requests that take longer are logged with a breakdown of the time spent. 0: none is.",
+		Doc:   "Requests that take longer than this are logged with a breakdown of the time spent. 0 disables the slow request log.",
 	}}},
 	{"Listeners", []Setting{{
 		Name: "listeners", Static: true, field: listenersField{},
-		Doc: "Where the node listens: NAME://host:port, comma separated. An empty host is every address, port 0 any free one.",
+		Doc: "Comma-separated list of addresses to listen on, each as NAME://host:port. An empty host binds all interfaces, and port 0 selects a free port.",
 	}, {
 		Name: "rocketmq.port", Static: true, Most: math.MaxUint16, field: rocketPortField{},
-		Doc: "The port of the listener ROCKETMQ, for those who bring a broker.conf; listeners says it, too.", Aliases: []Alias{{Name: "listenPort"}},
+		Doc: "The port of the ROCKETMQ listener, for compatibility with broker.conf. It can also be set in listeners.", Aliases: []Alias{{Name: "listenPort"}},
 	}, {
 		Name: "controller.listener.names", Static: true, field: controllerNamesField{},
-		Doc: "Names of listeners for connections between nodes (CONTROLLER), where they have another name.",
+		Doc: "The names of the listeners for connections between nodes, if they are not named CONTROLLER.",
 	}, {
 		Name: "listener.security.protocol.map", Static: true, field: protocolsField{},
-		Doc: "NAME:PROTOCOL, comma separated, for listeners whose name is no protocol itself (PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, ROCKETMQ, NAMESRV, HTTP, HTTPS). " +
-			"SSL is Kafka's protocol by TLS, SASL that for clients who log in, and CONTROLLER:SSL secures the connections between nodes.",
+		Doc: "Comma-separated list of NAME:PROTOCOL for listeners whose name is not itself a protocol (PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, ROCKETMQ, NAMESRV, HTTP, HTTPS). SSL is the Kafka protocol over TLS, and the SASL protocols require authentication. CONTROLLER:SSL enables TLS between nodes.",
 	}, {
 		Name: "http.enable", Static: true, field: denial(func(o *Options) *bool { return &o.NoHTTP }),
-		Doc: "Serve the console, the HTTP API, /healthz, /readyz and /metrics. Where listeners names no HTTP listener, the node has one all the same, at 127.0.0.1:8080 or, if another " +
-			"program has that port, at any free one. With false it has none.",
+		Doc: "Serve the console, the HTTP API, /healthz, /readyz and /metrics. If listeners has no HTTP listener, the node adds one at 127.0.0.1:8080, or on a free port if that port is in use. If false, the node has no HTTP listener.",
 	}, {
 		Name: "http.api.access", Choices: []string{accessLocal, accessLogin, accessOpen, accessOff}, field: text(func(o *Options) *string { return &o.APIAccess }),
-		Doc: "Who may use the console and the HTTP API. local: clients on the node's machine, with a login if all other listeners ask for one. " +
-			"login: everybody who logs in. open: everybody who reaches the port. off: nobody. Permissions hold in each case.",
+		Doc: "Controls access to the console and the HTTP API. local: clients on the node's machine, which must authenticate if all other listeners require authentication. login: all authenticated clients. open: all clients that can reach the port. off: disabled. ACLs apply in every mode.",
 	}, {
 		Name: "http.api.hosts", field: text(func(o *Options) *string { return &o.APIHosts }),
-		Doc: "Host names by which the HTTP API is reached without TLS, separated by commas. IP addresses, localhost and the node's advertised hosts need no entry.",
+		Doc: "Comma-separated list of host names under which the HTTP API can be reached without TLS. IP addresses, localhost and the node's advertised hosts are always allowed.",
 	}, {
 		Name: "rocketmq.advertised.host", Single: true, field: hostField(func(o *Options) *string { return &o.RocketMQHost }),
-		Doc:     "The host that RocketMQ clients are told, for all of their listeners that advertised.listeners does not name.",
+		Doc:     "The host advertised to RocketMQ clients on all RocketMQ listeners that are not in advertised.listeners.",
 		Aliases: []Alias{{Name: "brokerIP1"}},
 	}, {
 		Name: "advertised.listeners", Single: true, field: advertisedField{},
-		Doc: "NAME://host:port, comma separated: the address that clients of this listener are told, if it differs from the one it is bound to. If listeners is not set, Kafka's listeners that are named here listen on these ports.",
+		Doc: "Comma-separated list of NAME://host:port: the address advertised to a listener's clients, if it differs from the bind address. If listeners is not set, the Kafka listeners named here bind to these ports.",
 	}, {
 		Name: "rocketmq.bind.host", Static: true, field: rocketHostField{},
-		Doc:     "The address at which the listeners for RocketMQ's clients are bound, for those who bring a broker.conf; listeners says it, too.",
+		Doc:     "The bind address of the RocketMQ listeners, for compatibility with broker.conf. It can also be set in listeners.",
 		Aliases: []Alias{{Name: "bindAddress"}},
 	}, {
 		Name: "controller.quorum.voters", Static: true, field: votersField{},
-		Doc: "The nodes that found a new cluster together, one, three or five: ID@host:port of their listener CONTROLLER, comma separated, " +
-			"the same on all of them. A node that is not among them joins their cluster. Empty: this node alone.",
+		Doc: "The one, three or five nodes that bootstrap a new cluster, as a comma-separated list of ID@host:port of their CONTROLLER listeners. The list must be the same on all of them. A node that is not in the list joins their cluster. If empty, the node is a single-node cluster.",
 	}, {
 		Name: "controller.quorum.bootstrap.servers", Static: true, field: addressesField{},
-		Doc: "The same without ids, as Kafka 4 has it: host:port of the listeners CONTROLLER, comma separated. All nodes of the list found a new cluster together, " +
-			"or join the one that one of them belongs to.",
+		Doc: "An alternative to controller.quorum.voters without node ids, as in Kafka 4: a comma-separated list of host:port of CONTROLLER listeners. The listed nodes bootstrap a new cluster together, or join the cluster that one of them already belongs to.",
 	}, {
 		Name: "max.connections", Least: 16, Most: maxConnections, Capped: true, field: number[int](func(o *Options) *int { return &o.MaxConnections }),
-		Doc: "The maximum number of connections to one listener.",
+		Doc: "The maximum number of connections per listener.",
 	}, {
 		Name: "max.connections.per.ip", Most: maxConnections, Capped: true, field: number[int](func(o *Options) *int { return &o.MaxConnectionsPerIP }),
-		Doc: "The maximum number of connections from one address to one listener.",
+		Doc: "The maximum number of connections from one IP address per listener.",
 	}, {
 		Name: "max.connections.per.ip.overrides", field: connectionsField{},
-		Doc: "Addresses with another maximum: address:number, comma separated.",
+		Doc: "Comma-separated list of address:number that overrides max.connections.per.ip for individual IP addresses.",
 	}, {
 		Name: "connections.max.idle.ms", Unit: "ms", Static: true, Least: -1, Endless: true, Most: maxRetentionMs, Capped: true,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.KafkaIdle }},
-		Doc:   "Connections of Kafka clients are closed after this time without a request; -1: never.",
+		Doc:   "Kafka connections are closed after this time without a request. -1 disables the timeout.",
 	}, {
 		Name: "rocketmq.connections.max.idle.ms", Unit: "ms", Static: true, Least: 1000, Most: maxRetentionMs, Capped: true,
 		field:   span{time.Millisecond, func(o *Options) *time.Duration { return &o.RocketMQIdle }},
-		Doc:     "Connections of RocketMQ clients are closed after this time without a request. They send a heartbeat every 30 s.",
+		Doc:     "RocketMQ connections are closed after this time without a request. Clients send a heartbeat every 30 s.",
 		Aliases: []Alias{{Name: "serverChannelMaxIdleTimeSeconds", Scale: secondMs}},
 	}, {
 		Name: "socket.request.max.bytes", Unit: "bytes", Static: true, Least: 1 << 10, Most: maxSetting, field: number[int](func(o *Options) *int { return &o.RequestBytes }),
-		Doc: "The largest request of a Kafka client. The connection of one that sends more is closed.",
+		Doc: "The maximum size of a Kafka request. A connection that sends a larger request is closed.",
 	}}},
-	{"Permissions", []Setting{{
+	{"Authorization", []Setting{{
 		Name: "authorizer.class.name", Static: true, field: authorizerField{},
-		Doc: "With " + standardAuthorizer + " clients of both protocols need permissions, which rules give (duolog acl). Without it they may do everything. " +
+		Doc: "Set to " + standardAuthorizer + " to enforce ACLs (duolog acl) for clients of both protocols. If empty, all clients have full access. " +
 			"It must be the same on all nodes.",
 	}, {
 		Name: "super.users", Static: true, field: text(func(o *Options) *string { return &o.Permissions.SuperUsers }),
-		Doc: "Principals that may do everything, whatever the rules say: User:admin;User:backup.",
+		Doc: "Semicolon-separated list of principals with full access regardless of ACLs, such as User:admin;User:backup.",
 	}, {
 		Name: "allow.everyone.if.no.acl.found", Static: true, field: truth(func(o *Options) *bool { return &o.Permissions.AllowWithoutRules }),
-		Doc: "Everybody may do everything with a topic, a group or another resource that no rule is about.",
+		Doc: "Allow all clients full access to any topic, group or other resource that has no ACLs.",
 	}}},
 	{"TLS", []Setting{{
 		Name: "ssl.keystore.location", Static: true, field: text(func(o *Options) *string { return &o.TLS.Keystore }), Aliases: ofListener("ssl.keystore.location"),
-		Doc: "The file with the node's private key, its certificate, and intermediate certificates: PEM or PKCS12. It can be replaced while the node runs.",
+		Doc: "The PEM or PKCS12 file with the node's private key, certificate and intermediate certificates. It can be replaced at runtime.",
 	}, {
 		Name: "ssl.keystore.type", Static: true, Choices: storeTypes, field: storeType(func(o *Options) *string { return &o.TLS.StoreType }), Aliases: ofListener("ssl.keystore.type"),
-		Doc: "The format of that file, which the node recognises by itself. A JKS file that is not PKCS12 inside has to be converted.",
+		Doc: "The format of the keystore. The node detects it automatically. A JKS file must be converted unless its content is PKCS12.",
 	}, {
 		Name: "ssl.keystore.password", Static: true, field: secret{func(o *Options) *string { return &o.TLS.KeystorePassword }}, Aliases: ofListener("ssl.keystore.password"),
-		Doc: "The password of a PKCS12 file.",
+		Doc: "The password of a PKCS12 keystore.",
 	}, {
 		Name: "ssl.key.password", Static: true, field: secret{func(o *Options) *string { return &o.TLS.KeyPassword }}, Aliases: ofListener("ssl.key.password"),
-		Doc: "The passphrase of a private key in PEM.",
+		Doc: "The passphrase of a PEM private key.",
 	}, {
 		Name: "ssl.keystore.key", Static: true, field: secret{func(o *Options) *string { return &o.TLS.Key }}, Aliases: ofListener("ssl.keystore.key"),
-		Doc: "The private key itself, instead of a file.",
+		Doc: "The private key as an inline value, instead of a keystore file.",
 	}, {
 		Name: "ssl.keystore.certificate.chain", Static: true, field: text(func(o *Options) *string { return &o.TLS.Chain }), Aliases: ofListener("ssl.keystore.certificate.chain"),
-		Doc: "The certificate itself, instead of a file.",
+		Doc: "The certificate chain as an inline value, instead of a keystore file.",
 	}, {
 		Name: "ssl.truststore.location", Static: true, field: text(func(o *Options) *string { return &o.TLS.Truststore }), Aliases: ofListener("ssl.truststore.location"),
-		Doc: "The file with the certificates of the authorities that sign those of nodes, and of clients that show one: PEM or PKCS12. " +
-			"Anyone with a certificate from them can join as a node, unless listener.name.controller.ssl.truststore.location names others. It can be replaced while the node runs.",
+		Doc: "The PEM or PKCS12 file with the CA certificates that verify node and client certificates. Any holder of a certificate from these CAs can join as a node, unless listener.name.controller.ssl.truststore.location specifies other CAs. The file can be replaced at runtime.",
 	}, {
 		Name: "ssl.truststore.type", Static: true, Choices: storeTypes, field: storeType(func(o *Options) *string { return &o.TLS.TrustType }), Aliases: ofListener("ssl.truststore.type"),
-		Doc: "The format of that file, which the node recognises by itself.",
+		Doc: "The format of the truststore. The node detects it automatically.",
 	}, {
 		Name: "ssl.truststore.password", Static: true, field: secret{func(o *Options) *string { return &o.TLS.TruststorePassword }}, Aliases: ofListener("ssl.truststore.password"),
-		Doc: "The password of a PKCS12 file.",
+		Doc: "The password of a PKCS12 truststore.",
 	}, {
 		Name: "ssl.truststore.certificates", Static: true, field: text(func(o *Options) *string { return &o.TLS.Authorities }), Aliases: ofListener("ssl.truststore.certificates"),
-		Doc: "The authorities' certificates themselves, instead of a file.",
+		Doc: "The CA certificates as an inline value, instead of a truststore file.",
 	}, {
 		Name: "ssl.client.auth", Static: true, Choices: []string{noCertificate, anyCertificate, ownCertificate, ""},
 		field: text(func(o *Options) *string { return &o.TLS.ClientAuth }), Aliases: ofListener("ssl.client.auth"),
-		Doc: "Whether who connects has to show a certificate. Without it nodes have to, and clients don't. Where clients are served by TLS, too, this is for them, and " +
-			"listener.name.controller.ssl.client.auth for nodes: with none, anyone who can connect can join as a node.",
+		Doc: "Whether the connecting side must present a certificate. If not set, nodes must and clients need not. If client listeners also use TLS, this setting applies to clients, and listener.name.controller.ssl.client.auth applies to nodes. With none for nodes, any host that can connect can join as a node.",
 	}, {
 		Name: "ssl.principal.mapping.rules", Static: true, field: text(func(o *Options) *string { return &o.TLS.Principals }), Aliases: ofListener("ssl.principal.mapping.rules"),
-		Doc: "Rules that make a user's name of the name in a client's certificate: RULE:pattern/replacement/, with L or U behind it for lower or upper case, and DEFAULT, comma " +
-			"separated. The first that fits counts. Without rules the user is called as the certificate is, CN=alice,OU=….",
+		Doc: "Comma-separated rules that map a client certificate's distinguished name to a user name. A rule is DEFAULT or RULE:pattern/replacement/, optionally followed by L or U for lower or upper case. The first matching rule applies. Without rules, the user name is the distinguished name, such as CN=alice,OU=….",
 	}, {
 		Name: "ssl.enabled.protocols", Static: true, field: text(func(o *Options) *string { return &o.TLS.Versions }), Aliases: ofListener("ssl.enabled.protocols"),
-		Doc: "The versions of TLS that clients may speak, of TLSv1.2 and TLSv1.3; without it both. Nodes speak 1.3 with each other.",
+		Doc: "The TLS versions that clients can use: TLSv1.2, TLSv1.3 or, if not set, both. Connections between nodes use TLS 1.3.",
 	}, {
 		Name: "ssl.cipher.suites", Static: true, field: text(func(o *Options) *string { return &o.TLS.Ciphers }), Aliases: ofListener("ssl.cipher.suites"),
-		Doc: "The cipher suites of TLS 1.2 that clients may use, comma separated. Those of TLS 1.3 are always served.",
+		Doc: "Comma-separated list of the TLS 1.2 cipher suites that clients can use. All TLS 1.3 suites are always enabled.",
 	}, {
 		Name: "ssl.endpoint.identification.algorithm", Static: true, Choices: []string{"https", ""}, field: words{"https", "", func(o *Options) *bool { return &o.TLS.AnyHost }},
-		Doc:     "https: a node's certificate must be for the host by which other nodes reach it. Empty: this is not checked.",
+		Doc:     "https: verify that a node's certificate matches the host name by which other nodes connect to it. Empty: do not verify the host name.",
 		Aliases: ofListener("ssl.endpoint.identification.algorithm"),
 	}, {
 		Name: "tls.server.mode", Static: true, Choices: []string{permissive, enforcing, disabled}, field: text(func(o *Options) *string { return &o.RocketMQTLS.Mode }),
-		Doc: "Whether RocketMQ's clients speak TLS: permissive lets them choose, at the same port, enforcing refuses those that don't, and disabled those that do. Without a " +
-			"certificate (tls.server.certPath or ssl.keystore.location) the node makes one that no authority has signed: connections are encrypted, and clients can't tell whose they are.",
+		Doc: "TLS mode for RocketMQ clients. permissive accepts TLS and plaintext on the same port, enforcing rejects plaintext, and disabled rejects TLS. Without a certificate (tls.server.certPath or ssl.keystore.location), the node generates a self-signed one: connections are encrypted, but clients cannot verify the node's identity.",
 	}, {
 		Name: "tls.server.certPath", Static: true, field: text(func(o *Options) *string { return &o.RocketMQTLS.Keystore }),
-		Doc: "The file with the certificate that RocketMQ's clients are shown, in PEM. Without it they are shown that of ssl.keystore.location.",
+		Doc: "The PEM file with the certificate presented to RocketMQ clients. If not set, the certificate in ssl.keystore.location is used.",
 	}, {
 		Name: "tls.server.keyPath", Static: true, field: text(func(o *Options) *string { return &o.RocketMQTLS.KeyFile }),
-		Doc: "The file with its private key, in PEM.",
+		Doc: "The PEM file with the private key for tls.server.certPath.",
 	}, {
 		Name: "tls.server.keyPassword", Static: true, field: secret{func(o *Options) *string { return &o.RocketMQTLS.KeyPassword }},
-		Doc: "The passphrase of that key.",
+		Doc: "The passphrase of the key in tls.server.keyPath.",
 	}, {
 		Name: "tls.server.need.client.auth", Static: true, Choices: []string{noCertificate, "optional", "require"},
-		field: clientAuthField{}, Doc: "Whether RocketMQ's clients that speak TLS have to show a certificate.",
+		field: clientAuthField{}, Doc: "Whether RocketMQ clients that use TLS must present a certificate.",
 	}, {
 		Name: "tls.server.authClient", Static: true, field: truth(func(o *Options) *bool { return &o.RocketMQTLS.CheckClients }),
-		Doc: "Take such certificates only from the authorities of tls.server.trustCertPath.",
+		Doc: "Accept only RocketMQ client certificates signed by a CA in tls.server.trustCertPath.",
 	}, {
 		Name: "tls.server.trustCertPath", Static: true, field: text(func(o *Options) *string { return &o.RocketMQTLS.Truststore }),
-		Doc: "The file with the certificates of these authorities, in PEM.",
+		Doc: "The PEM file with the CA certificates that verify RocketMQ client certificates.",
 	}}},
-	{"Logins", []Setting{{
+	{"Authentication", []Setting{{
 		Name: "sasl.enabled.mechanisms", Static: true, field: mechanismsField{}, Aliases: ofListener("sasl.enabled.mechanisms"),
-		Doc: "How Kafka's clients log in at listeners with the protocol SASL_SSL or SASL_PLAINTEXT, comma separated: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, by which the " +
-			"password is sent, and OAUTHBEARER. The users are those of duolog user, but for OAUTHBEARER, where a token says who they are.",
+		Doc: "Comma-separated list of the SASL mechanisms of SASL_SSL and SASL_PLAINTEXT listeners: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN (which transmits the password) and OAUTHBEARER. Users are managed with duolog user, except for OAUTHBEARER, where the token identifies the user.",
 	}, {
 		Name: "connections.max.reauth.ms", Unit: "ms", Static: true, Most: maxRetentionMs, Capped: true, Aliases: ofListener("connections.max.reauth.ms"),
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.Logins.Session }},
-		Doc:   "After how long a client has to log in again on its connection, which most do by themselves (KIP-368). 0: never.",
+		Doc:   "The session lifetime after which a client must re-authenticate on its connection (KIP-368). Most clients do so automatically. 0 disables re-authentication.",
 	}, {
 		Name: "connection.failed.authentication.delay.ms", Unit: "ms", Static: true, Most: maxSetting,
 		field: orNone{span{time.Millisecond, func(o *Options) *time.Duration { return &o.Logins.Delay }}},
-		Doc:   "How long the answer to a login that has failed is held back.",
+		Doc:   "The delay before the response to a failed authentication.",
 	}, {
 		Name: "sasl.oauthbearer.jwks.endpoint.url", Static: true, field: text(func(o *Options) *string { return &o.Logins.Tokens.Keys }), Aliases: ofListener("sasl.oauthbearer.jwks.endpoint.url"),
-		Doc: "Where the keys are by which tokens of clients are signed that log in by OAUTHBEARER: a JSON Web Key Set, by https:// or from a file, file:///path.",
+		Doc: "The URL of the JSON Web Key Set that verifies OAUTHBEARER tokens: https://… or file:///path.",
 	}, {
 		Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Unit: "ms", Static: true, Least: 1000, Most: maxRetentionMs, Capped: true, Aliases: ofListener("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.Logins.Tokens.Refresh }},
-		Doc:   "After how long these keys are fetched again. A token with an unknown key has them fetched at once.",
+		Doc:   "The interval at which the key set is refreshed. A token with an unknown key triggers an immediate refresh.",
 	}, {
 		Name: "sasl.oauthbearer.expected.issuer", Static: true, field: text(func(o *Options) *string { return &o.Logins.Tokens.Issuer }), Aliases: ofListener("sasl.oauthbearer.expected.issuer"),
-		Doc: "Who must have issued a token (iss). Without it anybody whose key is in the set.",
+		Doc: "The required issuer (iss) of a token. If not set, any token signed by a key in the key set is accepted.",
 	}, {
 		Name: "sasl.oauthbearer.expected.audience", Static: true, field: text(func(o *Options) *string { return &o.Logins.Tokens.Audience }), Aliases: ofListener("sasl.oauthbearer.expected.audience"),
-		Doc: "For whom a token must be (aud), one of these, comma separated. Without it a token for any other service lets its user in here, too.",
+		Doc: "Comma-separated list of accepted audiences (aud). If not set, tokens issued for other services are also accepted.",
 	}, {
 		Name: "sasl.oauthbearer.sub.claim.name", Static: true, field: text(func(o *Options) *string { return &o.Logins.Tokens.Subject }), Aliases: ofListener("sasl.oauthbearer.sub.claim.name"),
-		Doc: "The claim of a token that has the user's name.",
+		Doc: "The token claim that contains the user name.",
 	}, {
 		Name: "sasl.oauthbearer.clock.skew.seconds", Unit: "s", Static: true, Most: 86_400, Aliases: ofListener("sasl.oauthbearer.clock.skew.seconds"),
 		field: span{time.Second, func(o *Options) *time.Duration { return &o.Logins.Tokens.Skew }},
-		Doc:   "How far the clocks of the node and of who issues tokens may differ.",
+		Doc:   "The allowed clock skew between the node and the token issuer.",
 	}, {
 		Name: "authenticationEnabled", Static: true, field: truth(func(o *Options) *bool { return &o.Signatures.Required }),
-		Doc: "RocketMQ's clients have to sign their requests, with a user's name as access key and the password as secret key (duolog user add --rocketmq). Without it " +
-			"whoever signs is known by that name, and the others are let in, too.",
+		Doc: "Require RocketMQ clients to sign their requests, with a user name as the access key and the password as the secret key (duolog user add --rocketmq). If false, signed requests are still authenticated, and unsigned requests are accepted too.",
 	}, {
 		Name: "rocketmq.password.key.file", Static: true, field: text(func(o *Options) *string { return &o.Signatures.KeyFile }),
-		Doc: "The file with the key that encrypts the passwords of users who sign requests, a line of 16 bytes or more. It must be the same on all nodes. " +
-			"Keys on further lines are older ones, which can still decrypt.",
+		Doc: "The file with the key that encrypts the passwords of users who sign requests: one line of at least 16 bytes. It must be the same on all nodes. Additional lines hold older keys, which are used only for decryption.",
 	}}},
 	{"Topics", []Setting{{
 		Name: "auto.create.topics.enable", field: denial(func(o *Options) *bool { return &o.NoKafkaAutoCreate }),
-		Doc: "Create a topic when a Kafka client asks for one that does not exist.",
+		Doc: "Create a topic automatically when a Kafka client requests one that does not exist.",
 	}, {
 		Name: "rocketmq.auto.create.topics.enable", field: denial(func(o *Options) *bool { return &o.NoRocketMQAutoCreate }),
-		Doc:     "Create a topic when a RocketMQ producer sends to one that does not exist.",
+		Doc:     "Create a topic automatically when a RocketMQ producer sends to one that does not exist.",
 		Aliases: []Alias{{Name: "autoCreateTopicEnable"}},
 	}, {
 		Name: "rocketmq.auto.create.groups.enable", field: denial(func(o *Options) *bool { return &o.NoRocketMQAutoGroups }),
-		Doc:     "Serve RocketMQ consumers whose group was not created before (duolog group alter, mqadmin updateSubGroup). Existing groups are served in any case.",
+		Doc:     "Accept RocketMQ consumers whose group was not created beforehand (duolog group alter, mqadmin updateSubGroup). Existing groups are always served.",
 		Aliases: []Alias{{Name: "autoCreateSubscriptionGroup"}},
 	}, {
 		Name: "delete.topic.enable", field: denial(func(o *Options) *bool { return &o.NoDeleteTopics }),
 		Doc: "Allow Kafka clients to delete topics.",
 	}, {
 		Name: "num.partitions", Least: 1, Most: 100_000, field: partitionsField{},
-		Doc:     "Partitions of a topic that is created without a number. RocketMQ's producers say one; they get no more than this, or than 8 if it is not set.",
+		Doc:     "The default number of partitions of a new topic. RocketMQ producers request their own number, which is capped at this value, or at 8 if it is not set.",
 		Aliases: []Alias{{Name: "defaultTopicQueueNums"}},
 	}, {
 		Name: "message.max.bytes", Unit: "bytes", Least: 1 << 10, Most: maxMessageBytes, Capped: true, field: number[int](func(o *Options) *int { return &o.MaxMessageBytes }),
-		Doc:     "The largest record batch or message. A topic's max.message.bytes may say less or more. More than 32 MiB only when all nodes are of this version.",
+		Doc:     "The maximum size of a record batch or message. A topic's max.message.bytes can lower or raise it. Values above 32 MiB require all nodes to run 0.1.0 or later.",
 		Aliases: []Alias{{Name: "maxMessageSize"}},
 	}, {
 		Name: "compression.type", Choices: []string{image.ProducerCompression, image.Uncompressed, "gzip", "snappy", "lz4", "zstd"},
 		field: text(func(o *Options) *string { return &o.Compression }),
-		Doc:   "How batches are stored, where a topic does not say otherwise: as the producer compressed them, or by the codec that is named.",
+		Doc:   "The default compression of stored batches: producer keeps the producer's compression, and any other value recompresses to that codec. Topics can override it.",
 	}, {
 		Name: "compression.gzip.level", Least: -1, Most: 9, field: number[int32](func(o *Options) *int32 { return &o.CompressionLevels.Gzip }),
-		Doc: "How hard gzip tries where compression.type=gzip changes a batch; -1 is its default.",
+		Doc: "The compression level used when compression.type=gzip recompresses a batch. -1 is gzip's default.",
 	}, {
 		Name: "compression.lz4.level", Least: 1, Most: 17, field: number[int32](func(o *Options) *int32 { return &o.CompressionLevels.LZ4 }),
-		Doc: "How hard lz4 tries where compression.type=lz4 changes a batch.",
+		Doc: "The compression level used when compression.type=lz4 recompresses a batch.",
 	}, {
 		Name: "compression.zstd.level", Least: -131072, Most: 22, field: number[int32](func(o *Options) *int32 { return &o.CompressionLevels.Zstd }),
-		Doc: "How hard zstd tries where compression.type=zstd changes a batch.",
+		Doc: "The compression level used when compression.type=zstd recompresses a batch.",
 	}, {
 		Name: "log.cleanup.policy", Choices: []string{"delete", "compact", "compact,delete", ""}, field: policyField{},
-		Doc: "What happens to old records, unless a topic's cleanup.policy says otherwise: delete removes them after the retention time or size, compact keeps " +
-			"the newest one of each key, and an empty value keeps them all. Topics of the node's own, such as dead letters, are not compacted.",
+		Doc: "The default cleanup.policy of topics. delete removes records that exceed the retention time or size, compact keeps the latest record of each key, and an empty value keeps all records. Topics that the node creates for itself, such as dead-letter topics, are not compacted.",
 	}, {
 		Name: "log.retention.ms", Unit: "ms", Least: -1, Endless: true, Most: math.MaxInt64,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.RetentionTime }},
-		Doc:   "How long records are kept after they were stored, where a topic's retention.ms does not say otherwise; -1 is for ever.",
+		Doc:   "How long records are retained after they were stored. -1 means forever. A topic's retention.ms overrides it.",
 		Aliases: []Alias{{Name: "log.retention.minutes", Scale: minuteMs, Yields: []string{"log.retention.ms"}},
 			{Name: "log.retention.hours", Scale: hourMs, Yields: []string{"log.retention.ms", "log.retention.minutes"}},
 			{Name: "fileReservedTime", Scale: hourMs}},
 	}, {
 		Name: "log.retention.bytes", Unit: "bytes", Least: -1, Endless: true, Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.RetentionBytes }),
-		Doc:   "How much of each partition is kept, where a topic's retention.bytes does not say otherwise; 0 is nothing, -1 everything.",
+		Doc:   "The maximum retained size of each partition. 0 retains nothing, and -1 means no limit. A topic's retention.bytes overrides it.",
 	}, {
 		Name: "log.roll.ms", Unit: "ms", Least: 1, Most: math.MaxInt64, field: number[int64](func(o *Options) *int64 { return &o.SegmentMs }),
-		Doc:     "Where retention goes by the times that Kafka's producers gave to records: records within this time of each other expire together, unless a topic's segment.ms says otherwise.",
+		Doc:     "When retention uses the timestamps set by Kafka producers, records within this time span expire together. A topic's segment.ms overrides it.",
 		Aliases: []Alias{{Name: "log.roll.hours", Scale: hourMs, Yields: []string{"log.roll.ms"}}},
 	}, {
 		Name: "log.retention.check.interval.ms", Unit: "ms", Least: 1, Most: maxRetentionMs, Capped: true,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.RetentionInterval }},
-		Doc:   "How often the node looks for expired records.",
+		Doc:   "How often the node checks for expired records.",
 	}, {
 		Name: "log.message.timestamp.type", Choices: []string{image.CreateTime, image.LogAppendTime},
 		field: words{image.CreateTime, image.LogAppendTime, func(o *Options) *bool { return &o.LogAppendTime }},
-		Doc:   "Whether a record has the producer's time or that of its append, unless a topic's message.timestamp.type says otherwise.",
+		Doc:   "Whether a record's timestamp is the producer's time or the append time. A topic's message.timestamp.type overrides it.",
 	}, {
 		Name: "log.message.timestamp.before.max.ms", Unit: "ms", Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.TimestampBeforeMs }),
-		Doc:   "How far a record's time may lie before the node's, where a topic does not say otherwise.",
+		Doc:   "The maximum time by which a record's timestamp can be earlier than the node's clock. Topics can override it.",
 	}, {
 		Name: "log.message.timestamp.after.max.ms", Unit: "ms", Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.TimestampAfterMs }),
-		Doc:   "How far a record's time may lie after the node's, where a topic does not say otherwise.",
+		Doc:   "The maximum time by which a record's timestamp can be later than the node's clock. Topics can override it.",
 	}, {
 		Name: "rocketmq.order.routes.enable", field: denial(func(o *Options) *bool { return &o.NoOrderRoutes }),
-		Doc:     "Show in a topic's route what mqadmin updateOrderConf has set for it. Producers then keep to those queues.",
+		Doc:     "Include the order configuration set by mqadmin updateOrderConf in a topic's route. Producers then use only those queues.",
 		Aliases: []Alias{{Name: "orderMessageEnable"}},
 	}, {
 		Name: "rocketmq.trace.topic.enable", field: denial(func(o *Options) *bool { return &o.NoTraceTopic }),
-		Doc:     "Create the topic in which RocketMQ clients trace messages when one looks for it.",
+		Doc:     "Create the RocketMQ message trace topic when a client first looks it up.",
 		Aliases: []Alias{{Name: "traceTopicEnable"}},
 	}, {
 		Name: "rocketmq.trace.enable", field: denial(func(o *Options) *bool { return &o.NoRocketMQTraces }),
-		Doc:     "Let RocketMQ producers trace messages. With false, clients that ask are told not to.",
+		Doc:     "Allow RocketMQ producers to trace messages. If false, responses instruct clients not to trace.",
 		Aliases: []Alias{{Name: "traceOn"}},
 	}}},
 	{"Compaction", []Setting{{
 		Name: "log.cleaner.min.cleanable.ratio", field: fraction(func(o *Options) *float64 { return &o.Compaction.DirtyRatio }),
-		Doc: "Compact a partition when this part of its bytes has never been compacted, where a topic's min.cleanable.dirty.ratio does not say otherwise.",
+		Doc: "The fraction of uncompacted bytes at which a partition is compacted. A topic's min.cleanable.dirty.ratio overrides it.",
 	}, {
 		Name: "log.cleaner.max.compaction.lag.ms", Unit: "ms", Least: 1, Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.Compaction.MaxLagMs }),
-		Doc:   "Compact a partition in any case when it has a record that was stored so long ago and never compacted, where a topic's max.compaction.lag.ms does not say otherwise.",
+		Doc:   "A partition is compacted, regardless of its dirty ratio, when it has an uncompacted record that was stored this long ago. A topic's max.compaction.lag.ms overrides it.",
 	}, {
 		Name: "log.cleaner.min.compaction.lag.ms", Unit: "ms", Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.Compaction.MinLagMs }),
-		Doc:   "How long a record stays before it can be compacted, where a topic's min.compaction.lag.ms does not say otherwise.",
+		Doc:   "The minimum age at which a record can be compacted. A topic's min.compaction.lag.ms overrides it.",
 	}, {
 		Name: "log.cleaner.delete.retention.ms", Unit: "ms", Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.Compaction.DeleteRetentionMs }),
-		Doc:   "How long a record that deletes a key stays after it was first compacted, where a topic's delete.retention.ms does not say otherwise.",
+		Doc:   "How long a tombstone is retained after its first compaction. A topic's delete.retention.ms overrides it.",
 	}, {
 		Name: "log.cleaner.threads", Least: 1, Most: 64, Capped: true, field: number[int](func(o *Options) *int { return &o.Cleaner.Threads }),
-		Doc:     "How many partitions the node compacts at a time.",
+		Doc:     "The number of partitions that the node compacts concurrently.",
 		Aliases: []Alias{{Name: "compactionThreadNum"}},
 	}, {
 		Name: "log.cleaner.dedupe.buffer.size", Unit: "bytes", Least: 1 << 20, Most: 1 << 40, Capped: true,
 		field:   number[int64](func(o *Options) *int64 { return &o.Cleaner.Memory }),
-		Doc:     "The memory for keys while partitions are compacted, for all of them together. Keys beyond it are sorted on the disk. Less on nodes with little memory.",
+		Doc:     "The total memory for keys during compaction. Keys that do not fit are sorted on disk. The value is lowered on nodes with little memory.",
 		Aliases: []Alias{{Name: "maxOffsetMapSize"}},
 	}, {
 		Name: "log.cleaner.io.max.bytes.per.second", Unit: "bytes", Least: 1, Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.Cleaner.BytesPerSecond }),
-		Doc:   "The maximum rate at which compaction reads and writes, for all partitions together.",
+		Doc:   "The maximum total rate at which compaction reads and writes.",
 	}, {
 		Name: "log.cleaner.backoff.ms", Unit: "ms", Least: 1, Most: maxRetentionMs, Capped: true,
 		field:   span{time.Millisecond, func(o *Options) *time.Duration { return &o.Cleaner.Backoff }},
-		Doc:     "How long the node waits before it looks again for partitions to compact, when there was none.",
+		Doc:     "How long the node waits before checking again when there are no partitions to compact.",
 		Aliases: []Alias{{Name: "compactionScheduleInternal"}},
 	}}},
 	{"Storage", []Setting{{
 		Name: "flush", Choices: []string{"sync", "async"}, field: words{"sync", "async", func(o *Options) *bool { return &o.AsyncFlush }},
-		Doc:     "sync: acknowledged means on disk. async: acknowledged means written, and on disk within 200 ms.",
+		Doc:     "sync: a write is flushed to disk before it is acknowledged. async: a write is acknowledged once written, and flushed to disk within 200 ms.",
 		Aliases: []Alias{{Name: "flushDiskType", Words: map[string]string{"SYNC_FLUSH": "sync", "ASYNC_FLUSH": "async"}}},
 	}, {
 		Name: "log.segment.bytes", Unit: "bytes", Least: 1 << 20, Most: 1 << 30, Capped: true, field: number[int64](func(o *Options) *int64 { return &o.SegmentBytes }),
-		Doc: "The size of a file of the commitlog, which holds records of many topics. A change takes effect with the next file.",
+		Doc: "The size of a commitlog segment file, which holds records of many topics. A change applies from the next segment.",
 	}, {
 		Name: "log.read.ahead.enable", field: denial(func(o *Options) *bool { return &o.NoReadAhead }),
-		Doc:     "Read ahead in the segments of the commitlog. Switch it off if consumers read few, scattered old messages.",
+		Doc:     "Use read-ahead on commitlog segments. Disable it if consumers read few, scattered old messages.",
 		Aliases: []Alias{{Name: "dataReadAheadEnable"}},
 	}, {
 		Name: "log.direct.write.enable", field: denial(func(o *Options) *bool { return &o.NoDirectWrites }),
-		Doc: "Write the commitlog past Linux's page cache, on ext4 and XFS, while it grows by more than 100 MB a second and no reader lags. Switch it off if such records are read soon after, in bulk.",
+		Doc: "Bypass the Linux page cache (on ext4 and XFS) while the commitlog grows by more than 100 MB/s and no reader lags. Disable it if such records are read in bulk soon after they are written.",
 	}, {
 		Name: "log.scrub.enable", field: denial(func(o *Options) *bool { return &o.Scrub.Disabled }),
-		Doc: "Verify the checksums of all stored files in the background, so that corruption is repaired while sound replicas exist.",
+		Doc: "Verify the checksums of all stored files in the background, so that corruption is repaired while intact replicas exist.",
 	}, {
 		Name: "log.scrub.interval.ms", Unit: "ms", Least: 100, Most: maxRetentionMs, Capped: true,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.Scrub.Interval }},
-		Doc:   "The time between the starts of two passes of the scrubber. The first pass starts within a minute of the node's start.",
+		Doc:   "The interval between the starts of two scrubber passes. The first pass starts within a minute of startup.",
 	}, {
 		Name: "log.scrub.bytes.per.second", Unit: "bytes", Least: 64 << 10, Most: math.MaxInt64,
 		field: number[int64](func(o *Options) *int64 { return &o.Scrub.BytesPerSecond }),
-		Doc:   "The maximum rate at which the scrubber reads, for all logs of the node together.",
+		Doc:   "The maximum rate at which the scrubber reads, across all logs of the node.",
 	}, {
 		Name: "shards.per.node", Static: true, Least: 1, Most: 64, field: number[int](func(o *Options) *int { return &o.ShardsPerNode }),
-		Doc: "How many shards each node leads: commitlogs that are written in parallel. It must be the same on all nodes and can be raised with a restart; new topics use the new shards.",
+		Doc: "The number of shards (commitlogs written in parallel) that each node leads. It must be the same on all nodes. It can be raised with a restart; new topics then use the new shards.",
 	}, {
 		Name: "shard.replication.factor", Least: 3, Most: 5, field: replicationField{},
-		Doc: "The number of replicas of each shard once the cluster has as many nodes: 3 or 5. Raising it adds replicas to existing shards; " +
-			"lowering it removes replicas only when a drain leaves too few nodes. Set it the same on all nodes.",
+		Doc:     "The number of replicas of each shard, once the cluster has enough nodes: 3 or 5. Raising it adds replicas to existing shards; lowering it removes replicas only when a drain leaves too few nodes. Use the same value on all nodes.",
 		Aliases: []Alias{{Name: kafkaReplicationFactor, read: readReplicationFactor}},
 	}, {
 		Name: "balancer.enable", field: denial(func(o *Options) *bool { return &o.NoBalancer }),
-		Doc: "Move shards, one at a time, to spread them over the racks and to even out replicas and preferred leaders. Set it the same on all nodes.",
+		Doc: "Move shards, one at a time, to spread them across racks and to balance replicas and preferred leaders. Use the same value on all nodes.",
 	}, {
 		Name: "balancer.interval.ms", Unit: "ms", Least: 1, Most: maxSetting,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.BalancerInterval }},
-		Doc:   "How long all nodes must be up and all replicas in sync before each move of the balancer.",
+		Doc:   "How long all nodes must be up and all replicas in sync before each balancer move.",
 	}, {
 		Name: "follower.replication.throttled.rate", Unit: "bytes", Least: 1, Most: math.MaxInt64,
 		field:   number[int64](func(o *Options) *int64 { return &o.MoveBytesPerSecond }),
-		Doc:     "The maximum rate, for each shard, at which replicas are copied to this node when they move or were lost.",
+		Doc:     "The maximum rate per shard at which moved or lost replicas are copied to this node.",
 		Aliases: []Alias{{Name: "leader.replication.throttled.rate"}},
 	}, {
 		Name: "log.disk.high.watermark", Unit: "%", Least: 1, Most: 100, field: number[int](func(o *Options) *int { return &o.DiskWatermark }),
-		Doc: "Refuse writes when the data directory's disk is fuller than this.", Aliases: []Alias{{Name: "diskSpaceWarningLevelRatio"}},
+		Doc: "Reject writes when the usage of the data directory's disk exceeds this percentage.", Aliases: []Alias{{Name: "diskSpaceWarningLevelRatio"}},
 	}, {
 		Name: "log.disk.low.watermark", Unit: "%", Least: 1, Most: 100, field: cleaningField{},
-		Doc:     "When that disk is fuller than this, run retention and compaction at once, and warn. By default five below log.disk.high.watermark.",
+		Doc:     "When disk usage exceeds this percentage, run retention and compaction immediately and log a warning. The default is log.disk.high.watermark minus 5.",
 		Aliases: []Alias{{Name: "diskMaxUsedSpaceRatio"}},
 	}, {
 		Name: "log.disk.reserve.bytes", Unit: "bytes", Most: 1 << 50, field: number[int64](func(o *Options) *int64 { return &o.DiskReserve }),
-		Doc: "Reject writes when less than this is free on that disk. The reserve is for compaction, tombstones, offset commits and metadata. " +
-			"0 selects 5 % of the disk, at most 2 GiB and at least 16 MiB or an eighth of the disk, whichever is less.",
+		Doc: "Reject writes when the data directory's disk has less free space than this. The reserve is for compaction, tombstones, offset commits and metadata. 0 selects 5 % of the disk, at most 2 GiB, and at least the smaller of 16 MiB and an eighth of the disk.",
 	}, {
 		Name: "auto.leader.rebalance.enable", field: denial(func(o *Options) *bool { return &o.KeepLeaders }),
-		Doc: "Give leadership back to a shard's preferred leader after its return.",
+		Doc: "Transfer leadership back to a shard's preferred leader after it returns.",
 	}}},
 	{"Delayed messages", []Setting{{
 		Name: "timer.max.delay.ms", Unit: "ms", Least: 1, Most: maxRetentionMs,
 		field:   span{time.Millisecond, func(o *Options) *time.Duration { return &o.MaxDelay }},
-		Doc:     "The longest delay of a message.",
+		Doc:     "The maximum delay of a message.",
 		Aliases: []Alias{{Name: "timerMaxDelaySec", Scale: secondMs}},
 	}, {
 		Name: "timer.delay.levels", field: text(func(o *Options) *string { return &o.DelayLevels }),
-		Doc:     "The delays of RocketMQ's delay levels, beginning with level 1. Units: s, m, h and d.",
+		Doc:     "The delays of RocketMQ's delay levels, starting with level 1. Units: s, m, h and d.",
 		Aliases: []Alias{{Name: "messageDelayLevel"}},
 	}}},
-	{"Groups of Kafka consumers", []Setting{{
+	{"Kafka consumer groups", []Setting{{
 		Name: "group.min.session.timeout.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MinSessionTimeout }),
-		Doc: "The shortest session time-out that a member may ask for.",
+		Doc: "The minimum session timeout that a member can request.",
 	}, {
 		Name: "group.max.session.timeout.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MaxSessionTimeout }),
-		Doc: "The longest session time-out that a member may ask for.",
+		Doc: "The maximum session timeout that a member can request.",
 	}, {
 		Name: "group.initial.rebalance.delay.ms", Unit: "ms", Most: maxSetting,
 		field: orNone{groups(func(g *group.Options) *time.Duration { return &g.InitialRebalanceDelay })},
-		Doc:   "How long the first rebalance of an empty group waits for further members.",
+		Doc:   "How long the first rebalance of an empty group waits for more members.",
 	}, {
 		Name: "group.max.size", Least: 1, Most: maxSetting, field: number[int](func(o *Options) *int { return &o.Groups.MaxMembers }),
-		Doc: "The maximum number of members of a group of the classic protocol.",
+		Doc: "The maximum number of members of a classic group.",
 	}, {
 		Name: "group.consumer.session.timeout.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.ConsumerSession }),
-		Doc: "After how long without a heartbeat a member is removed from a group of the consumer protocol (KIP-848). A group's consumer.session.timeout.ms says otherwise.",
+		Doc: "A member of a consumer-protocol group (KIP-848) is removed after this time without a heartbeat. A group's consumer.session.timeout.ms overrides it.",
 	}, {
 		Name: "group.consumer.min.session.timeout.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MinConsumerSession }),
-		Doc: "The shortest session time-out of a group of the consumer protocol.",
+		Doc: "The minimum session timeout of a consumer-protocol group.",
 	}, {
 		Name: "group.consumer.max.session.timeout.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MaxConsumerSession }),
-		Doc: "The longest session time-out of a group of the consumer protocol.",
+		Doc: "The maximum session timeout of a consumer-protocol group.",
 	}, {
 		Name: "group.consumer.heartbeat.interval.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.ConsumerInterval }),
-		Doc: "How often members of groups of the consumer protocol send heartbeats, which is also how fast a rebalance can be. A group's consumer.heartbeat.interval.ms says otherwise.",
+		Doc: "The heartbeat interval of consumer-protocol groups, which also determines how fast a rebalance can complete. A group's consumer.heartbeat.interval.ms overrides it.",
 	}, {
 		Name: "group.consumer.min.heartbeat.interval.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MinConsumerInterval }),
-		Doc: "The shortest heartbeat interval of a group of the consumer protocol.",
+		Doc: "The minimum heartbeat interval of a consumer-protocol group.",
 	}, {
 		Name: "group.consumer.max.heartbeat.interval.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MaxConsumerInterval }),
-		Doc: "The longest heartbeat interval of a group of the consumer protocol.",
+		Doc: "The maximum heartbeat interval of a consumer-protocol group.",
 	}, {
 		Name: "group.consumer.assignment.interval.ms", Unit: "ms", Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.AssignmentInterval }),
-		Doc: "The shortest time between two assignments of partitions in a group of the consumer protocol. A group's consumer.assignment.interval.ms says otherwise.",
+		Doc: "The minimum time between two partition assignments in a consumer-protocol group. A group's consumer.assignment.interval.ms overrides it.",
 	}, {
 		Name: "group.consumer.min.assignment.interval.ms", Unit: "ms", Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MinAssignmentInterval }),
-		Doc: "The least that a group may set as its assignment interval.",
+		Doc: "The minimum assignment interval that a group can set.",
 	}, {
 		Name: "group.consumer.max.assignment.interval.ms", Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return &g.MaxAssignmentInterval }),
-		Doc: "The most that a group may set as its assignment interval.",
+		Doc: "The maximum assignment interval that a group can set.",
 	}, {
 		Name: "group.consumer.max.size", Least: 1, Most: maxSetting, field: number[int](func(o *Options) *int { return &o.Groups.MaxConsumers }),
-		Doc: "The maximum number of members of a group of the consumer protocol.",
+		Doc: "The maximum number of members of a consumer-protocol group.",
 	}, {
 		Name: "group.consumer.assignors", Choices: []string{"uniform,range", "range,uniform", "uniform", "range"}, field: text(func(o *Options) *string { return &o.Groups.Assignors }),
-		Doc: "How partitions may be shared out in groups of the consumer protocol. The first way is taken where the members don't prefer another.",
+		Doc: "The server-side assignors available to consumer-protocol groups. The first is used unless the members prefer another.",
 	}, {
 		Name: "group.consumer.migration.policy", Choices: []string{group.MigrateBoth, group.MigrateUp, group.MigrateDown, group.MigrateNone},
 		field: text(func(o *Options) *string { return &o.Groups.Migration }),
-		Doc:   "Which way groups may change their protocol while members run: upgrade to the consumer protocol, downgrade to the classic one, or both.",
+		Doc:   "The allowed online protocol migrations of a group: upgrade to the consumer protocol, downgrade to the classic protocol, or both.",
 	}, {
-		Name: "offsets.retention.minutes", Unit: "min", Least: 1, Most: 1 << 27, Capped: true, // some 250 years: what a duration can hold
+		Name: "offsets.retention.minutes", Unit: "min", Least: 1, Most: 1 << 27, Capped: true, // about 250 years, which fits in a time.Duration
 		field: span{time.Minute, func(o *Options) *time.Duration { return &o.Groups.OffsetRetention }},
-		Doc:   "How long the committed offsets of an empty group are kept.",
+		Doc:   "How long the committed offsets of an empty group are retained.",
 	}, {
 		Name: "offsets.retention.check.interval.ms", Unit: "ms", Least: 1, Most: maxRetentionMs, Capped: true,
 		field: groups(func(g *group.Options) *time.Duration { return &g.RetentionInterval }),
-		Doc:   "How often the node looks for expired offsets.",
+		Doc:   "How often the node checks for expired offsets.",
 	}, {
 		Name: "offset.metadata.max.bytes", Unit: "characters", Least: 1, Most: math.MaxUint16, Capped: true, field: number[int](func(o *Options) *int { return &o.MaxOffsetMetadata }),
-		Doc: "The longest metadata that a committed offset may carry. Kafka's name says bytes; both count characters, those beyond U+FFFF twice.",
+		Doc: "The maximum length of the metadata of a committed offset. Despite the name, both Kafka and duolog count characters; a character above U+FFFF counts as two.",
 	}, {
 		Name: "max.incremental.fetch.session.cache.slots", Most: 1 << 20, Capped: true, field: orNone{number[int](func(o *Options) *int { return &o.FetchSessions })},
-		Doc: "The maximum number of fetch sessions; further consumers send full fetches.",
+		Doc: "The maximum number of fetch sessions. Consumers beyond this limit send full fetch requests.",
 	}, {
 		Name: "fetch.max.bytes", Unit: "bytes", Least: 1 << 10, Most: maxFetchBytes, Capped: true, field: fetchField{number[int](func(o *Options) *int { return &o.FetchBytes })},
-		Doc: "The maximum size of records in one answer to a consumer. Less on nodes with little memory.",
+		Doc: "The maximum size of the records in a fetch response. The value is lowered on nodes with little memory.",
 	}, {
 		Name: "producer.id.expiration.ms", Unit: "ms", Static: true, Least: 1, Most: maxRetentionMs, Capped: true,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.ProducerExpiry }},
-		Doc:   "How long the node remembers an idempotent producer that is silent. What it repeats after that is stored twice.",
+		Doc:   "How long the state of an idle idempotent producer is retained. A batch that the producer retries after that is stored twice.",
 	}}},
 	{"Share groups", shareSettings()},
 	{"Kafka transactions", []Setting{{
 		Name: "transaction.max.timeout.ms", Unit: "ms", Least: 1, Most: maxSetting,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.KafkaTransactions.MaxTimeout }},
-		Doc:   "The longest transaction.timeout.ms that a producer may ask for.",
+		Doc:   "The maximum transaction.timeout.ms that a producer can request.",
 	}, {
 		Name: "transactional.id.expiration.ms", Unit: "ms", Least: 1, Most: maxRetentionMs, Capped: true,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.KafkaTransactions.Expiration }},
-		Doc:   "How long a transactional id is kept that no producer uses.",
+		Doc:   "How long an unused transactional id is retained.",
 	}}},
 	{"RocketMQ consumers and transactions", []Setting{{
 		Name: "rocketmq.pull.max.messages", Least: 1, Most: 1024, field: number[int](func(o *Options) *int { return &o.PullMessages }),
-		Doc:     "The maximum number of messages in one answer to a consumer, whatever it asks for (pullBatchSize).",
+		Doc:     "The maximum number of messages in a response to a consumer, regardless of its pullBatchSize.",
 		Aliases: []Alias{{Name: "maxTransferCountOnMessageInMemory"}},
 	}, {
 		Name: "rocketmq.cold.read.limit.enable", field: truth(func(o *Options) *bool { return &o.ColdReads.Enable }),
-		Doc:     "Slow down RocketMQ consumers that pull more cold data than the thresholds allow.",
+		Doc:     "Throttle RocketMQ consumers that pull more cold data than the thresholds allow.",
 		Aliases: []Alias{{Name: "coldDataFlowControlEnable"}},
 	}, {
 		Name: "rocketmq.cold.read.distance.bytes", Unit: "bytes", Least: 1, Most: math.MaxInt64, field: number[int64](func(o *Options) *int64 { return &o.ColdReads.HotBytes }),
-		Doc: "Messages are cold if they lie further than this from the end of their shard's commitlog.",
+		Doc: "Messages are cold if they are further than this from the end of their shard's commitlog.",
 	}, {
 		Name: "rocketmq.cold.read.group.threshold", Unit: "bytes", Least: 1, Most: math.MaxInt64, field: number[int64](func(o *Options) *int64 { return &o.ColdReads.GroupThreshold }),
-		Doc:     "How much cold data a group may pull from a broker in five seconds, unless it has a consume.cold.read.threshold.",
+		Doc:     "The amount of cold data that a group can pull from a broker in five seconds. A group's consume.cold.read.threshold overrides it.",
 		Aliases: []Alias{{Name: "cgColdReadThreshold"}},
 	}, {
 		Name: "rocketmq.cold.read.threshold", Unit: "bytes", Least: 1, Most: math.MaxInt64, field: number[int64](func(o *Options) *int64 { return &o.ColdReads.Threshold }),
-		Doc:     "How much cold data all groups together may pull from a broker in five seconds.",
+		Doc:     "The total amount of cold data that all groups can pull from a broker in five seconds.",
 		Aliases: []Alias{{Name: "globalColdReadThreshold"}},
 	}, {
 		Name: "rocketmq.pop.pending.max", Least: 1, Most: 1 << 24, field: number[int](func(o *Options) *int { return &o.PopPending }),
-		Doc: "The maximum number of messages of a queue that a group's consumers have popped and not acknowledged. Above it they get no new ones.",
+		Doc: "The maximum number of in-flight (popped but unacknowledged) messages per group and queue. Above this limit, consumers receive no new messages.",
 	}, {
 		Name: "rocketmq.lock.expiry.ms", Unit: "ms", Least: 1000, Most: maxRetentionMs,
 		field: span{time.Millisecond, func(o *Options) *time.Duration { return &o.LockExpiry }},
-		Doc:   "How long a queue stays locked for an orderly consumer that does not renew the lock. Clients renew it every 20 s, and go on for 30 s without an answer.",
+		Doc:   "How long an orderly consumer's queue lock lasts without renewal. Clients renew the lock every 20 s, and keep consuming for 30 s without a response.",
 	}, {
 		Name: "rocketmq.transaction.timeout.ms", Unit: "ms", Least: 1, Most: maxSetting,
 		field:   span{time.Millisecond, func(o *Options) *time.Duration { return &o.Transactions.Timeout }},
-		Doc:     "The age of a transactional message at which its producer is first asked for the outcome.",
+		Doc:     "The age of a transactional message at which its producer receives the first status check.",
 		Aliases: []Alias{{Name: "transactionTimeOut"}},
 	}, {
 		Name: "rocketmq.transaction.check.interval.ms", Unit: "ms", Least: 1, Most: maxSetting,
 		field:   span{time.Millisecond, func(o *Options) *time.Duration { return &o.Transactions.Interval }},
-		Doc:     "The time between two checks of a transactional message.",
+		Doc:     "The interval between status checks of a transactional message.",
 		Aliases: []Alias{{Name: "transactionCheckInterval"}},
 	}, {
 		Name: "rocketmq.transaction.check.max", Least: 1, Most: 1 << 20, Capped: true, field: number[int](func(o *Options) *int { return &o.Transactions.Checks }),
-		Doc:     "The number of checks after which a transactional message goes to TRANS_CHECK_MAX_TIME_TOPIC.",
+		Doc:     "The number of status checks after which a transactional message is moved to TRANS_CHECK_MAX_TIME_TOPIC.",
 		Aliases: []Alias{{Name: "transactionCheckMax"}},
 	}, {
 		Name: "rocketmq.transaction.pending.max", Least: 1, Most: 1 << 24, field: number[int](func(o *Options) *int { return &o.Transactions.Pending }),
-		Doc: "The maximum number of transactional messages that wait for their outcome, for each shard.",
+		Doc: "The maximum number of unresolved transactional messages per shard.",
 	}, {
 		Name: "rocketmq.transaction.reject", field: truth(func(o *Options) *bool { return &o.Transactions.Reject }),
-		Doc: "Refuse transactional messages.", Aliases: []Alias{{Name: "rejectTransactionMessage"}},
+		Doc: "Reject transactional messages.", Aliases: []Alias{{Name: "rejectTransactionMessage"}},
 	}}},
 }
 
-// groups is a time, in ms, among what holds for groups of Kafka's consumers.
+// groups binds a duration, in ms, of the Kafka group options.
 func groups(at func(g *group.Options) *time.Duration) span {
 	return span{time.Millisecond, func(o *Options) *time.Duration { return at(&o.Groups) }}
 }

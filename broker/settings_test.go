@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/kraft"
 )
 
-// TestConfigurationDocument holds docs/configuration.md to the table of settings.
+// TestConfigurationDocument checks that docs/configuration.md matches the settings table.
 func TestConfigurationDocument(t *testing.T) {
 	generated.Part(t, "../docs/configuration.md", "settings", settingsDocument())
 	generated.Part(t, "../docs/migration-settings.md", "migration settings", migrationSettingsDocument())
@@ -45,7 +45,7 @@ func migrationSettingsDocument() string {
 	return b.String()
 }
 
-// TestTheTableIsSound: each setting says what it is, its default is one of its values, and no name means two things.
+// Each setting has a description and a valid default, and no name is used twice.
 func TestTheTableIsSound(t *testing.T) {
 	seen := map[string]bool{}
 	for s := range allSettings {
@@ -70,7 +70,7 @@ func TestTheTableIsSound(t *testing.T) {
 	}
 }
 
-// TestEveryNameIsKnown: whatever a file of Kafka's or RocketMQ's may have is a setting, or it is said what becomes of it.
+// Every Kafka and RocketMQ setting is either a duolog setting or listed in the compatibility table.
 func TestEveryNameIsKnown(t *testing.T) {
 	for _, file := range []string{"kafka-settings.txt", "rocketmq-settings.txt"} {
 		text, err := os.ReadFile(filepath.Join("testdata", file))
@@ -87,7 +87,7 @@ func TestEveryNameIsKnown(t *testing.T) {
 	}
 }
 
-// TestTheForeignTableIsSound: each entry says something, its patterns can be read, and no exact name stands twice or is a setting.
+// Each entry has a description and valid patterns, and no exact name is listed twice or is also a setting.
 func TestTheForeignTableIsSound(t *testing.T) {
 	seen := map[string]bool{}
 	for _, section := range ForeignSettings() {
@@ -108,8 +108,8 @@ func TestTheForeignTableIsSound(t *testing.T) {
 	}
 }
 
-// TestForeignSettings: what changes nothing is passed over, what changes what users get is said, and what a node must not start without is
-// refused.
+// Irrelevant settings are ignored, settings that would change visible behavior cause a warning, and settings that are
+// unsafe to ignore are rejected.
 func TestForeignSettings(t *testing.T) {
 	const cluster = " controller.quorum.voters=1@a:1,2@b:1,3@c:1 listeners=PLAINTEXT://:0,CONTROLLER://:1"
 	for _, test := range []struct{ settings, warning, refusal string }{
@@ -174,7 +174,7 @@ func TestForeignSettings(t *testing.T) {
 	}
 }
 
-// TestNamesThatYield: of Kafka's names for one thing the finer unit counts, and the newer one, as they do there.
+// Among Kafka's names for one setting, the finer unit and the newer name take precedence, as in Kafka.
 func TestNamesThatYield(t *testing.T) {
 	for _, test := range []struct{ setting, want, given string }{
 		{"log.retention.ms", "5", "log.retention.hours=168 log.retention.ms=5"},
@@ -207,7 +207,7 @@ func TestNamesThatYield(t *testing.T) {
 	}
 }
 
-// TestDirectoriesOfKafka: a list of them is refused, unless it is the name of a data directory.
+// A list in log.dirs is rejected, unless it is the name of an existing data directory.
 func TestDirectoriesOfKafka(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a,b")
 	given := []GivenSetting{{Name: "log.dirs", Value: name, Place: "p"}}
@@ -221,7 +221,8 @@ func TestDirectoriesOfKafka(t *testing.T) {
 	}
 }
 
-// TestSettingsOfTLS: it is asked for by one word, each listener may have its own settings, and whatever would secure nothing is refused.
+// The protocol name enables TLS, each listener can have its own settings, and TLS settings without a TLS listener are
+// rejected.
 func TestSettingsOfTLS(t *testing.T) {
 	assemble := func(settings ...string) (Options, error) {
 		given := []GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:0,CONTROLLER://:0,SPARE://:0", Place: "p"}}
@@ -241,7 +242,7 @@ func TestSettingsOfTLS(t *testing.T) {
 			TLS{Keystore: "node.pem", ClientAuth: "none", AnyHost: true}, TLS{ClientAuth: "none", AnyHost: true}},
 		{all + " ssl.keystore.location=all.pem listener.name.SPARE.ssl.keystore.location=spare.p12 listener.name.spare.ssl.keystore.password=x",
 			TLS{Keystore: "all.pem"}, TLS{Keystore: "spare.p12", KeystorePassword: "x"}},
-		// What is said of all is meant for clients, and lets nobody join as a node.
+		// The global setting applies to clients and does not relax authentication between nodes.
 		{all + " ssl.client.auth=none", TLS{}, TLS{ClientAuth: "none"}},
 		{all + " ssl.client.auth=none listener.name.controller.ssl.keystore.location=node.pem", TLS{Keystore: "node.pem"}, TLS{ClientAuth: "none"}},
 		{all + " ssl.client.auth=required listener.name.controller.ssl.client.auth=none", TLS{ClientAuth: "none"}, TLS{ClientAuth: "required"}},
@@ -273,7 +274,7 @@ func TestSettingsOfTLS(t *testing.T) {
 	}
 }
 
-// TestSecurityIsNotIgnored: a file that asks for logins must not start a node that lets everybody in.
+// A configuration that requests security must not start a node that accepts all clients.
 func TestSecurityIsNotIgnored(t *testing.T) {
 	for name, want := range map[string]string{
 		"aclEnable=true": "authorizer.class.name", "authorizationEnabled=true": "authorizer.class.name", "authenticationEnabled=true": "rocketmq.password.key.file",

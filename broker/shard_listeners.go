@@ -14,11 +14,11 @@ import (
 	"github.com/duolog/duolog/rocketcompat"
 )
 
-// Old RocketMQ clients name no broker in their requests: for them an address is a broker. So each shard has a remoting port of
-// its own on every node that may lead it. That of shard 0 is the listener's own, the next ones are behind it, and routes tell
-// them; a port that is taken is replaced by any free one.
+// Old RocketMQ clients do not name a broker in their requests; they identify a broker by its address. So each shard has
+// its own remoting port on every node that may lead it. Shard 0 uses the listener's port, the other shards use the
+// following ports, and routes advertise them. If a port is in use, any free port replaces it.
 
-// openShardListeners binds the ports of the shards that are open here and have none yet, and makes them known.
+// openShardListeners binds and registers the ports of local shards that have none yet.
 func (b *Broker) openShardListeners(ctx context.Context) error {
 	var added []*boundListener
 	for i, base := range b.listeners {
@@ -46,7 +46,7 @@ func (b *Broker) openShardListeners(ctx context.Context) error {
 		return nil
 	}
 	b.notePorts()
-	if b.accepting { // else openListeners lets them
+	if b.accepting { // otherwise openListeners starts them
 		for _, d := range added {
 			b.serve(d)
 		}
@@ -62,7 +62,8 @@ func (b *Broker) openShardListeners(ctx context.Context) error {
 	return err
 }
 
-// shardsWithListeners are the shards that need a port here: those that this node may lead, and those whose own nodes have none for RocketMQ's clients.
+// shardsWithListeners returns the shards that need a local port: those that this node may lead, and those whose own
+// nodes have no RocketMQ listener.
 func (b *Broker) shardsWithListeners() []image.ShardID {
 	open, img := *b.shards.open.Load(), b.meta.Image()
 	all := slices.Sorted(maps.Keys(open))
@@ -89,7 +90,7 @@ func (b *Broker) bindShardListener(base *boundListener, id image.ShardID) (*boun
 	socket, err := b.listen(l.Host, l.Port)
 	displaced := errors.Is(err, syscall.EADDRINUSE)
 	if displaced {
-		b.log.Warn("the port of a shard is in use by another program; it gets another one", "listener", l.Name, "port", l.Port)
+		b.log.Warn("shard port is in use; binding a free port instead", "listener", l.Name, "port", l.Port)
 		socket, err = b.opts.Network.Listen(net.JoinHostPort(l.Host, "0"))
 	}
 	if err != nil {
@@ -101,7 +102,7 @@ func (b *Broker) bindShardListener(base *boundListener, id image.ShardID) (*boun
 	return d, err
 }
 
-// shardOf is the shard that RocketMQ clients mean who come in by a listener and name no broker.
+// shardOf returns the shard for RocketMQ requests that arrive on a listener without a broker name.
 func (b *Broker) shardOf(listener string) image.ShardID {
 	if ports := b.shardPorts.Load(); ports != nil {
 		if id, ok := (*ports)[listener]; ok {
@@ -111,7 +112,7 @@ func (b *Broker) shardOf(listener string) image.ShardID {
 	return image.NoShard
 }
 
-// notePorts makes shardOf know all ports. The caller holds mu.
+// publishPorts updates the port map that shardOf reads. The caller holds mu.
 func (b *Broker) notePorts() {
 	ports := map[string]image.ShardID{}
 	for _, d := range slices.Concat(b.listeners, b.shardListeners) {

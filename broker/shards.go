@@ -21,14 +21,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// aroundMessage is what may stand around a batch in a command of a shard's log, or in a frame.
+// messageOverhead is the maximum overhead around a batch in a shard command or a frame.
 const aroundMessage = 1 << 20
 
 // maxMessageBytes is the largest batch that can be stored: a shard's index has 26 bits for the length of a command.
 const maxMessageBytes = 1<<26 - 1 - aroundMessage
 
-// messageRoom is the largest message for which a node makes room at its start, so that topics may have larger ones than others, and
-// message.max.bytes can be raised while it runs, as far as that costs little.
+// maxMessageCapacity returns the largest message for which a node sizes its buffers at startup. It exceeds
+// message.max.bytes where that is cheap, so that topics can allow larger messages and the setting can be raised at
+// runtime.
 func (o *Options) messageRoom() int {
 	if o.room > 0 {
 		return o.room
@@ -37,37 +38,37 @@ func (o *Options) messageRoom() int {
 	return max(o.MaxMessageBytes, int(affordable))
 }
 
-// commandBytes is the largest command of a shard's log: the largest batch with what stands around it.
+// commandBytes returns the maximum size of a shard command: the largest batch plus its overhead.
 func (o *Options) commandBytes() int { return o.messageRoom() + aroundMessage }
 
-// shards are the replicas of shards that live on this node, kept in step with the image: a shard that the image gives to
-// this node is opened, the queues of its topics are opened in it, those of deleted topics are deleted.
+// shards holds this node's shard replicas and keeps them in sync with the image: it opens the shards assigned to this
+// node, opens the queues of their topics, and deletes the queues of deleted topics.
 type shards struct {
 	b       *Broker
 	assign  *assigner
-	cleaner *rocketcore.Cleaner // of all of them
+	cleaner *rocketcore.Cleaner // shared by all shards
 
-	opening *raftlog.Opening       // of the shard that was opened last; by the goroutine that opens
+	opening *raftlog.Opening       // of the last shard opened; owned by the opening goroutine
 	stored  map[image.ShardID]bool // shards that may have a directory here; by the same
-	started bool                   // the shards of the start are open; by the same
+	started bool                   // the initial shards are open; owned by the opening goroutine
 
-	ready chan struct{} // closed when the start is done: from then on this node does what leaders do
-	again notify.Signal // follow shall look at once
+	ready chan struct{} // closed after startup; leader tasks wait for it
+	again notify.Signal // wakes follow
 
-	leaderChanged notify.Signal // of one of the replicas here
+	leaderChanged notify.Signal // a local replica saw a new leader
 	observed      current[observedImage]
 
-	outage current[outage] // nil while all partitions take writes
+	outage current[outage] // nil while all partitions accept writes
 
-	mu     sync.Mutex // guards changes of open, and the rest
+	mu     sync.Mutex // guards updates of open, and the fields below
 	open   current[map[image.ShardID]*rocketcore.Store]
 	losses map[image.ShardID]loss
 	// repairing are the shards that are closed for a repair.
 	repairing map[image.ShardID]bool
 
-	reliefWarned time.Time // of the last warning about reclaiming; by the goroutine that relieves the disk
+	reliefWarned time.Time // time of the last reclaim warning; owned by the relieve goroutine
 
-	renewed atomic.Int64 // replicas that have begun anew
+	renewed atomic.Int64 // number of recreated replicas
 }
 
 func newShards(b *Broker) *shards {
@@ -77,8 +78,7 @@ func newShards(b *Broker) *shards {
 	s.repairing = map[image.ShardID]bool{}
 	s.assign = newAssigner(s)
 	s.cleaner = rocketcore.NewCleaner(b.cleanerOptions(b.now()))
-	b.metrics.CounterFunc("duolog_replicas_renewed_total", "Replicas of this node that could not go on with what they had and began anew, "+
-		"with a copy of the others'.", func() float64 { return float64(s.renewed.Load()) })
+	b.metrics.CounterFunc("duolog_replicas_renewed_total", "Replicas on this node that lost data or diverged and were recreated from the other replicas.", func() float64 { return float64(s.renewed.Load()) })
 	return s
 }
 
@@ -88,18 +88,18 @@ func (b *Broker) cleanerOptions(o *Options) rocketcore.CleanerOptions {
 	return c
 }
 
-// store finds the replica of a shard, if this node has one.
+// store returns the local replica of a shard, if there is one.
 func (s *shards) store(id image.ShardID) (*rocketcore.Store, bool) {
 	store, ok := (*s.open.Load())[id]
 	return store, ok
 }
 
-// openAll opens every shard that the image gives to this node.
+// openAll opens every shard that the image assigns to this node.
 func (s *shards) openAll(img *image.Image) error {
 	for shard := range img.Shards() {
 		replica, kept := shard.KeptOn(s.b.id())
 		if store, isOpen := s.store(shard.ID); isOpen && kept && store.Log().Status().Replica != raftlog.ReplicaID(replica.ID) {
-			if err := s.drop(shard); err != nil { // it has retired, and a new one is wanted here before that was noticed
+			if err := s.drop(shard); err != nil { // the old replica retired, and a new one was assigned before this node noticed
 				return err
 			}
 		} else if !kept || isOpen || s.isRepairing(shard.ID) {
@@ -165,7 +165,7 @@ func (s *shards) dir(id image.ShardID) string {
 	return path.Join(s.b.opts.DataDir, kraft.ShardsDir, strconv.Itoa(int(id)))
 }
 
-// makeHome makes the directory that holds the shards, and its name durable: each shard sees to its own name in it only.
+// createShardsDir creates the parent directory of the shards and syncs its entry. Each shard syncs only its own entry.
 func (s *shards) makeHome() error {
 	return errors.Join(s.b.opts.FS.MkdirAll(path.Join(s.b.opts.DataDir, kraft.ShardsDir)), s.b.opts.FS.SyncDir(s.b.opts.DataDir))
 }
@@ -187,7 +187,7 @@ func (s *shards) start(ctx context.Context, img *image.Image) error {
 	if err := s.b.openShardListeners(ctx); err != nil {
 		return err
 	}
-	s.b.health.say("catching up with the leaders of the shards")
+	s.b.health.say("catching up with the shard leaders")
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		founders = append(founders, raftlog.ReplicaID(id))
 	}
 	if replica.ID > shard.Founders {
-		founders = nil // it came later, and learns from the others
+		founders = nil // a later replica learns the membership from the others
 	}
 	s.opening = &raftlog.Opening{}
 	if !s.started {
@@ -228,7 +228,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		config.Forward = s.forward(shard.ID)
 	}
 	store, err := rocketcore.Open(config)
-	if errors.Is(err, raftlog.ErrReplaced) { // the node stopped before it could delete what it had
+	if errors.Is(err, raftlog.ErrReplaced) { // the node stopped before it deleted the old replica
 		if err = s.b.opts.FS.RemoveAll(config.Dir); err == nil {
 			store, err = rocketcore.Open(config)
 		}
@@ -247,7 +247,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		s.b.peers.Attach(config.UID, store.Log())
 	}
 	s.add(shard.ID, store)
-	if err := store.SetLimits(s.b.now().limits()); err != nil { // they may have changed meanwhile
+	if err := store.SetLimits(s.b.now().limits()); err != nil { // the limits may have changed in the meantime
 		return err
 	}
 	showStatus(s.b.metrics, shard.Name, store.Log().Status)
@@ -260,7 +260,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	return nil
 }
 
-// home is the node of a shard's replica.
+// nodeOf returns the node that hosts a shard's replica.
 func (s *shards) home(id image.ShardID, replica raftlog.ReplicaID) image.NodeID {
 	if shard, ok := s.b.meta.Image().Shard(id); ok {
 		for _, r := range slices.Concat(shard.Replicas, shard.Retiring) {
@@ -272,7 +272,7 @@ func (s *shards) home(id image.ShardID, replica raftlog.ReplicaID) image.NodeID 
 	return image.NoNode
 }
 
-// remove takes a shard out of those that are open.
+// remove removes a shard from the open set.
 func (s *shards) remove(id image.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -291,10 +291,10 @@ func (s *shards) add(id image.ShardID, store *rocketcore.Store) {
 	s.open.Store(&next)
 }
 
-// assignInterval is the time between two looks at queues that another node has to open.
+// assignInterval is the polling interval while another node has queues to open.
 const assignInterval = 20 * time.Millisecond
 
-// follow keeps the shards in step with the image until ctx ends.
+// follow keeps the shards in sync with the image until ctx is done.
 func (s *shards) follow(ctx context.Context) {
 	for {
 		img := s.b.meta.Image()
@@ -309,7 +309,7 @@ func (s *shards) follow(ctx context.Context) {
 		again := time.NewTimer(assignInterval)
 		switch {
 		case err != nil && ctx.Err() == nil:
-			s.b.log.Warn("the shards are not in step with the metadata yet", "err", err)
+			s.b.log.Warn("failed to apply metadata to shards; retrying", "err", err)
 			again.Reset(time.Second)
 		case inStep:
 			again.Stop()
@@ -327,15 +327,15 @@ func (s *shards) follow(ctx context.Context) {
 	}
 }
 
-// retention answers from the image how long a queue keeps its records.
+// retention returns a queue's retention policy from the image.
 func (s *shards) retention(q message.Queue) rocketcore.RetentionPolicy {
 	img := s.b.meta.Image()
 	topic, ok := img.TopicByID(image.UUID(q.Topic))
 	if !ok {
-		return rocketcore.RetentionPolicy{} // its deletion is on the way
+		return rocketcore.RetentionPolicy{} // the queue is about to be deleted
 	}
 	policy := retentionPolicy(topic.Settings(s.b.now().topicDefaults()))
-	if !controller.Compacts(img) { // a node that does not know compacted queues may get a copy
+	if !controller.Compacts(img) { // a node without compaction support might receive a copy
 		policy.Compact = nil
 	}
 	return policy
@@ -363,10 +363,10 @@ func retentionTime(ms int64) time.Duration {
 	return time.Duration(min(ms, maxRetentionMs)) * time.Millisecond
 }
 
-// maxRetentionMs is what a time.Duration can hold, some 290 years.
+// maxRetentionMs is the maximum time.Duration, about 290 years.
 const maxRetentionMs = (1<<63 - 1) / int64(time.Millisecond)
 
-// store says how shards keep what they are given.
+// store returns the storage options of shards.
 func (o *Options) store() rocketcore.Options {
 	s := rocketcore.Options{}.With(o.limits())
 	s.Log.CommandBytes, s.ProducerExpiry = o.commandBytes(), o.ProducerExpiry
@@ -375,7 +375,7 @@ func (o *Options) store() rocketcore.Options {
 	return s
 }
 
-// topicDefaults are the settings of topics that do not have their own.
+// topicDefaults returns the default topic settings.
 func (o Options) topicDefaults() image.Settings {
 	s := image.DefaultSettings()
 	s.RetentionMs = -1

@@ -10,23 +10,23 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Signatures are how RocketMQ's clients show who they are: each request is signed with a user's password.
+// Signatures configures the authentication of RocketMQ clients, which sign each request with a user's password.
 type Signatures struct {
-	Required bool   // at the listeners for RocketMQ's clients
-	KeyFile  string // with the keys that encrypt the passwords. Without it none are kept, and no signature fits
+	Required bool   // on RocketMQ listeners
+	KeyFile  string // holds the keys that encrypt the passwords. Without it no passwords are stored and no signature is valid
 }
 
-// maxKeyFile bounds what is read of the file.
+// maxKeyFile limits how much of the key file is read.
 const maxKeyFile = 64 << 10
 
 func (s *Signatures) validate() error {
 	if s.Required && s.KeyFile == "" {
-		return errors.New("authenticationEnabled is true, and no signature could be checked without the users' passwords: rocketmq.password.key.file names the key that keeps them encrypted")
+		return errors.New("authenticationEnabled is true, but signatures cannot be verified without the key that encrypts the users' passwords: set rocketmq.password.key.file")
 	}
 	return nil
 }
 
-// keys reads the file; nil if there is none.
+// keys reads the key file. It returns nil if none is configured.
 func (s *Signatures) keys(fs vfs.FS) (*passwords.Keys, error) {
 	if s.KeyFile == "" {
 		return nil, nil
@@ -42,7 +42,8 @@ func (s *Signatures) keys(fs vfs.FS) (*passwords.Keys, error) {
 	return keys, nil
 }
 
-// mustSign says whether clients of a listener have to. Our own tools may come by those for Kafka's clients, which have logins of their own.
+// mustSign reports whether clients of a listener must sign requests. duolog's tools can connect through Kafka
+// listeners, which have their own authentication.
 func (o *Options) mustSign(listener string) bool {
 	return o.Signatures.Required && listener != image.APIListener && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Name == listener && l.Protocol == Kafka })
 }

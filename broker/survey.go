@@ -16,10 +16,10 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A survey asks every node for figures of what it leads, in one request each. Neither protocol can sort 10,000 topics by size, or 5,000 groups by
-// lag, without asking about every one of them.
+// Cluster statistics are collected with one request to each node, which reports on the shards that it leads. Neither
+// protocol can sort 10,000 topics by size, or 5,000 groups by lag, without querying every one of them.
 
-// question is what a node is asked. One field is set.
+// statsRequest is a request for a node's statistics. Exactly one field is set.
 type question struct {
 	Key                            string         `json:",omitempty"`
 	Nodes, Topics, Groups, Clients bool           `json:",omitempty"`
@@ -27,7 +27,7 @@ type question struct {
 	Disconnect                     netip.AddrPort `json:",omitzero"`
 }
 
-// findings are the answer of a node, or those of all. They are not changed once they are complete.
+// statsResult is the response of one node, or the merged responses of all. It is immutable once complete.
 type findings struct {
 	Nodes   []NodeFigures
 	Topics  []TopicFigures
@@ -38,9 +38,10 @@ type findings struct {
 }
 
 const (
-	// surveyTimeout bounds the wait for a node that hangs.
+	// statsTimeout limits the wait for a hung node.
 	surveyTimeout = 3 * time.Second
-	// Findings with so many rows are kept for so long: many open consoles then cost no more than one.
+	// Results with at least cacheMinRows rows are cached for cacheTTL, so that many open consoles cost no more than
+	// one.
 	keptRows = 1000
 	keptFor  = 5 * time.Second
 )
@@ -50,12 +51,12 @@ type surveyCache struct{ topics, groups keptSurvey }
 type keptSurvey struct {
 	stale atomic.Bool
 
-	mu    sync.Mutex // guards the rest; held during a survey, so that others wait for its findings
+	mu    sync.Mutex // guards the fields below; held during collection, so that other callers wait for the result
 	found *findings
 	until time.Time
 }
 
-// Changed says that a caller has changed something, and expects the next list to show it.
+// Changed invalidates the cached statistics, so that the next listing reflects a caller's change.
 func (a *API) Changed() {
 	a.surveys.topics.stale.Store(true)
 	a.surveys.groups.stale.Store(true)
@@ -80,7 +81,7 @@ func (a *API) survey(ctx context.Context, q question) *findings {
 	var asking sync.WaitGroup
 	for i, n := range nodes {
 		if !n.Fenced || n.ID == a.b.id() || n.Role == image.ControllerRole {
-			asking.Go(func() { answers[i], _ = a.ask(ctx, n.ID, q) }) // it is away, or of an older version
+			asking.Go(func() { answers[i], _ = a.ask(ctx, n.ID, q) }) // on error, the node is down or runs a build before 0.1.0
 		}
 	}
 	asking.Wait()
@@ -128,7 +129,7 @@ func (a *API) answerSurvey(ctx context.Context, _ peer.Identity, body []byte) ([
 	return json.Marshal(f)
 }
 
-// find answers for this node.
+// collectLocal returns this node's statistics.
 func (a *API) find(ctx context.Context, q question) (f *findings, err error) {
 	f = new(findings)
 	switch {
@@ -156,7 +157,7 @@ func (a *API) find(ctx context.Context, q question) (f *findings, err error) {
 	return f, nil
 }
 
-// led are the shards that this node leads. It reports only those, so that sums over all nodes are right.
+// ledShards returns the shards that this node leads. A node reports only these, so that cluster-wide sums are correct.
 func (a *API) led() map[image.ShardID]*rocketcore.Store {
 	all := maps.Clone(*a.b.shards.open.Load())
 	maps.DeleteFunc(all, func(_ image.ShardID, s *rocketcore.Store) bool { return !s.Log().IsLeader() })

@@ -12,20 +12,20 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Client is a connection to a listener for clients.
+// Client is a connection to a client listener.
 type Client struct {
 	Node      int32  `json:"node"`
 	Address   string `json:"address"`
 	Listener  string `json:"listener"`
 	Protocol  string `json:"protocol"`
-	Principal string `json:"principal"` // of the connection; signatures hold for single requests
+	Principal string `json:"principal"` // of the connection; signatures apply to single requests
 	ClientID  string `json:"clientId"`
 	Software  string `json:"software"`
 	Version   string `json:"version"`
 	Since     int64  `json:"since"` // ms
 }
 
-// Clients lists the connections to all nodes.
+// Clients lists the client connections of all nodes.
 func (a *API) Clients(ctx context.Context, c Caller) (all []Client, silent []int32, err error) {
 	if err := a.mayOnCluster(c, image.DescribeOp); err != nil {
 		return nil, nil, err
@@ -49,7 +49,7 @@ func (a *API) Disconnect(ctx context.Context, c Caller, node int32, address neti
 	case err != nil:
 		return fmt.Errorf("node %d: %w: %w", node, ErrNotReady, err)
 	case len(found.Clients) == 0:
-		return fmt.Errorf("a connection from %s to node %d %w", address, node, ErrNotFound)
+		return fmt.Errorf("connection from %s to node %d %w", address, node, ErrNotFound)
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (a *API) clientListeners() []*boundListener {
 	return slices.DeleteFunc(slices.Concat(a.b.listeners, a.b.shardListeners), func(l *boundListener) bool { return l.wire == nil || l.Protocol == Controller })
 }
 
-// eachConn visits the connections of clients to this node.
+// eachConn calls visit for every client connection to this node.
 func (a *API) eachConn(visit func(*boundListener, *wire.Conn)) {
 	for _, l := range a.clientListeners() {
 		for _, conn := range l.wire.Conns() {
@@ -81,7 +81,7 @@ func (a *API) disconnect(address netip.AddrPort) (closed []Client) {
 
 func (a *API) clients() (all []Client) {
 	heartbeats := a.b.fronts.rocket.Connected()
-	short := func(s string) string { return fmt.Sprintf("%.255s", s) } // clients choose these
+	short := func(s string) string { return fmt.Sprintf("%.255s", s) } // these values are client-controlled
 	a.eachConn(func(l *boundListener, conn *wire.Conn) {
 		principal, who := conn.Identity()
 		c := Client{Node: a.NodeID(), Address: conn.RemoteAddr().String(), Listener: l.Name, Protocol: "rocketmq", Principal: principal, Since: conn.Opened().UnixMilli()}

@@ -10,14 +10,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// DueQuery asks how many delayed messages fall due in each of some spans of time.
+// DueQuery requests a histogram of delayed messages by due time.
 type DueQuery struct {
 	Topic      string // "": all
-	From, Step int64  // ms. What is overdue counts in the first bucket
+	From, Step int64  // ms. Overdue messages count in the first bucket
 	Buckets    int
 }
 
-// DueCounts answer it.
+// DueCounts is the result of a DueQuery.
 type DueCounts struct {
 	Counts  []int64
 	Partial bool // a shard has more than maxCountedDelayed
@@ -50,7 +50,7 @@ func (a *API) Due(ctx context.Context, c Caller, q DueQuery) (sum DueCounts, sil
 
 func (a *API) countDue(ctx context.Context, q DueQuery) (all []DueCounts, err error) {
 	if q.Step < 1 || q.Buckets < 1 || q.Buckets > MaxDueBuckets {
-		return nil, errors.New("this node does not know the question")
+		return nil, errors.New("invalid or unsupported statistics request")
 	}
 	for shard, store := range a.led() {
 		var queues []message.Queue

@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// GroupFigures sum up a group.
+// GroupStats summarizes a group.
 type GroupFigures struct {
 	Name, Type, State string
 	Members           int  `json:",omitempty"`
@@ -16,14 +16,15 @@ type GroupFigures struct {
 	Lags              []TopicLag
 }
 
-// TopicLag is what a group has yet to read of a topic.
+// TopicLag is a group's lag in a topic.
 type TopicLag struct {
 	Topic   string
 	Records int64 `json:",omitempty"`
-	Since   int64 `json:",omitempty"` // when the oldest of them was stored, in ms
+	Since   int64 `json:",omitempty"` // store time of the oldest unconsumed record, in ms
 }
 
-// Groups returns the groups that a caller may describe, with their lag in the topics that it may describe.
+// Groups returns the groups that a caller is authorized to describe, with their lag in the topics that the caller is
+// authorized to describe.
 func (a *API) Groups(c Caller) (all []GroupFigures, silent []int32) {
 	found, img := a.keptSurvey(&a.surveys.groups, question{Groups: true}), a.Image()
 	all = make([]GroupFigures, 0, len(found.Groups))
@@ -40,10 +41,10 @@ func (a *API) Groups(c Caller) (all []GroupFigures, silent []int32) {
 	return all, found.silent
 }
 
-// maxSurveyedLags bounds the pairs of a group and a topic that a node reports.
+// maxReportedLags limits the group-topic pairs that a node reports.
 const maxSurveyedLags = 200_000
 
-// groupFigures counts lag as /metrics does.
+// groupStats computes lag in the same way as /metrics.
 func (a *API) groupFigures() (all []GroupFigures) {
 	led, c := a.led(), census{b: a.b, img: a.Image(), sync: map[image.ShardID]int{}}
 	for shard := range led {

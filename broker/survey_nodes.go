@@ -9,28 +9,28 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// NodeFigures say how a node is.
+// NodeStats describes a node's state.
 type NodeFigures struct {
 	ID                       int32
 	Version, DataDir         string
 	DiskFree, DiskTotal      int64
 	DiskFull, DiskNearlyFull bool
-	DiskDaysLeft             float64 // 0: the logs don't grow
+	DiskDaysLeft             float64 // 0: the logs are not growing
 	Clients                  int
 	Delayed, HalfMessages    int64
 	Rates                    []Rate
 }
 
-// Rate is how many messages a second clients wrote and read.
+// Rate is the number of messages per second that clients wrote and read.
 type Rate struct {
-	Time        int64   `json:"time"` // ms, a multiple of sampleInterval: so the rates of nodes add up
+	Time        int64   `json:"time"` // ms; a multiple of sampleInterval, so that rates of different nodes can be summed
 	KafkaIn     float64 `json:"kafkaIn"`
 	KafkaOut    float64 `json:"kafkaOut"`
 	RocketMQIn  float64 `json:"rocketmqIn"`
 	RocketMQOut float64 `json:"rocketmqOut"`
 }
 
-// Nodes returns the figures of those that answer.
+// Nodes returns the statistics of the nodes that respond.
 func (a *API) Nodes(ctx context.Context, c Caller) ([]NodeFigures, error) {
 	if err := a.mayOnCluster(c, image.DescribeOp); err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ const (
 	keptSamples    = 121 // ten minutes
 )
 
-// history has the latest samples of a node's counters.
+// history holds the latest samples of a node's counters.
 type history struct {
 	mu      sync.Mutex
 	samples []sample
@@ -72,7 +72,7 @@ type sample struct {
 	kafkaIn, kafkaOut, rocketIn, rocketOut, logBytes int64
 }
 
-// sample fills the history until ctx ends. All nodes do so at the same times of the clock.
+// sample fills the history until ctx is done. All nodes sample at the same wall-clock times.
 func (a *API) sample(ctx context.Context) {
 	for {
 		s := sample{at: time.Now()}
@@ -96,7 +96,7 @@ func (h *history) add(s sample) {
 	h.samples = append(h.samples[max(len(h.samples)+1-keptSamples, 0):], s)
 }
 
-// rates also says by how many bytes a second the logs have grown.
+// rates returns the message rates, and the growth of the logs in bytes per second.
 func (h *history) rates() (all []Rate, growth float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

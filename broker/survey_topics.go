@@ -10,16 +10,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TopicFigures sum up partitions of a topic.
+// TopicStats sums the statistics of a topic's partitions.
 type TopicFigures struct {
 	Name           string
 	Records, Bytes int64   `json:",omitempty"`
-	Delayed        int64   `json:",omitempty"` // batches that wait for their time
-	Last           int64   `json:",omitempty"` // of dead letters: when the latest was stored, in ms
+	Delayed        int64   `json:",omitempty"` // delayed batches that are not due yet
+	Last           int64   `json:",omitempty"` // for a dead-letter topic: store time of the latest message, in ms
 	Rate           float64 `json:",omitempty"`
 }
 
-// Topics returns the figures of the topics that a caller may describe, by name, and the nodes that did not answer. Empty topics have none.
+// Topics returns, by name, the statistics of the non-empty topics that a caller is authorized to describe, and the
+// nodes that did not respond.
 func (a *API) Topics(c Caller) (all map[string]TopicFigures, silent []int32) {
 	found, img := a.keptSurvey(&a.surveys.topics, question{Topics: true}), a.Image()
 	all = make(map[string]TopicFigures, len(found.Topics))
@@ -31,7 +32,8 @@ func (a *API) Topics(c Caller) (all map[string]TopicFigures, silent []int32) {
 	return all, found.silent
 }
 
-// SeesTopic says whether a list may show a caller a topic. Those of retries and dead letters belong to their group.
+// CanDescribeTopic reports whether a listing may include a topic for the caller. Retry and dead-letter topics are
+// authorized as their group.
 func (a *API) SeesTopic(c Caller, img *image.Image, name string) bool {
 	for _, prefix := range []string{image.RetryPrefix, image.DeadLetterPrefix} {
 		if group, ok := strings.CutPrefix(name, prefix); ok {
@@ -41,7 +43,7 @@ func (a *API) SeesTopic(c Caller, img *image.Image, name string) bool {
 	return a.sees(c, img, image.TopicResource, name)
 }
 
-// SeesConfigs is the same for the configs of a topic.
+// CanDescribeConfigs reports whether a listing may include a topic's configs for the caller.
 func (a *API) SeesConfigs(c Caller, img *image.Image, topic string) bool {
 	return a.b.authorizer.Sees(img, c.client(), image.DescribeConfigs, image.TopicResource, topic)
 }
@@ -73,7 +75,7 @@ func (a *API) topicFigures() (all []TopicFigures) {
 func (t *TopicFigures) add(store *rocketcore.Store, q message.Queue) {
 	b, err := store.Bounds(q)
 	if err != nil || b.End == b.Start {
-		return // it was deleted meanwhile, or is empty
+		return // deleted in the meantime, or empty
 	}
 	t.Records, t.Bytes = t.Records+int64(b.End-b.Start), t.Bytes+b.Bytes
 	if strings.HasPrefix(t.Name, image.DeadLetterPrefix) {
@@ -83,8 +85,9 @@ func (t *TopicFigures) add(store *rocketcore.Store, q message.Queue) {
 	}
 }
 
-// WithKey keeps those of some topics that may have a message with a key: all, if a node does not answer. The result is not for the caller's
-// eyes. It says where to search, which needs permissions.
+// WithKey filters topics to those that may contain a message with the key. It keeps all topics if a node does not
+// respond. The result is not authorized and must not be shown to the caller: it only selects where to run the
+// authorized search.
 func (a *API) WithKey(ctx context.Context, topics []string, key string) []string {
 	found, has := a.survey(ctx, question{Key: key}), map[string]bool{}
 	if len(found.silent) > 0 {

@@ -17,38 +17,39 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// TLS is what a node shows of itself where a listener is secured (Listener.TLS), and what it asks of others. Files are PEM or PKCS12, and read
-// again for every connection.
+// TLS holds a node's credentials and its requirements on remote certificates, for listeners that use TLS
+// (Listener.TLS). Files are PEM or PKCS12 and are re-read for every connection.
 type TLS struct {
-	StoreType   string // what ssl.keystore.type says; files tell by themselves what they are
-	Keystore    string // file of the node's key and certificate
-	KeyFile     string // file of the key, where Keystore has the certificate alone
-	Key, Chain  string // the same as texts, in their place
-	TrustType   string // what ssl.truststore.type says
-	Truststore  string // file of the certificates of authorities whose word is taken
-	Authorities string // the same as a text, in its place
+	StoreType   string // ssl.keystore.type; the actual format is detected from the file
+	Keystore    string // file with the node's key and certificate
+	KeyFile     string // file with the key, if Keystore holds only the certificate
+	Key, Chain  string // inline alternative to Keystore
+	TrustType   string // ssl.truststore.type
+	Truststore  string // file with the trusted CA certificates
+	Authorities string // inline alternative to Truststore
 
 	KeystorePassword, KeyPassword, TruststorePassword string
 
-	ClientAuth string // noCertificate, anyCertificate or ownCertificate. Default: nodes have to show a certificate, and clients don't
-	AnyHost    bool   // of nodes: don't ask whether a certificate is for the host that was dialled
-	Versions   string // of TLS, as ssl.enabled.protocols names them. Default 1.2 and 1.3
-	Ciphers    string // of TLS 1.2, as ssl.cipher.suites names them. Default: those of Go
-	Principals string // rules that make principals of certificates (ssl.principal.mapping.rules). Default: the certificate's name
+	ClientAuth string // clientAuthNone, clientAuthRequested or clientAuthRequired. Default: required of nodes, not of clients
+	AnyHost    bool   // skip host name verification between nodes
+	Versions   string // TLS versions, as in ssl.enabled.protocols. Default 1.2 and 1.3
+	Ciphers    string // TLS 1.2 cipher suites, as in ssl.cipher.suites. Default: Go's
+	Principals string // ssl.principal.mapping.rules. Default: the certificate's distinguished name
 }
 
-// What clients are asked for, by the words of ssl.client.auth.
+// Values of ssl.client.auth.
 const (
 	noCertificate  = "none"
-	anyCertificate = "requested" // who shows none is let in, too
+	anyCertificate = "requested" // clients without a certificate are accepted too
 	ownCertificate = "required"
 )
 
-// sslSettings begins the names of all settings of TLS.
+// sslSettings is the prefix of all TLS settings.
 const sslSettings = "ssl."
 
-// tlsOf is what secures a listener. What is said of all listeners together is meant for clients where these are served by TLS: it must not let
-// anybody join as a node. As in Kafka (KIP-684), clients that log in are asked for a certificate only by the listener's own setting.
+// tlsOf returns a listener's TLS options. If client listeners use TLS, the global ssl.client.auth applies only to them,
+// so that it cannot let arbitrary hosts join as nodes. As in Kafka (KIP-684), a SASL listener requests certificates
+// only through its own setting.
 func (o *Options) tlsOf(l Listener) TLS {
 	if l.OwnTLS != nil {
 		return *l.OwnTLS
@@ -60,7 +61,7 @@ func (o *Options) tlsOf(l Listener) TLS {
 	return t
 }
 
-// validateTLS refuses settings of TLS that would secure nothing.
+// validateTLS rejects TLS settings that no listener would use.
 func (o *Options) validateTLS() error {
 	for _, l := range o.Listeners {
 		t := o.tlsOf(l)
@@ -71,8 +72,7 @@ func (o *Options) validateTLS() error {
 			return fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 		}
 		if l.OwnTLS != nil && !l.TLS && !(l.forRocketMQ() && o.RocketMQTLS.Mode != disabled) {
-			return fmt.Errorf("listener %s speaks no TLS, and its clients would be served without it, though listener.name.%s.ssl.… is set: "+
-				"say that it does, by listener.security.protocol.map=%[1]s:%[3]s", l.Name, strings.ToLower(l.Name), tlsWord)
+			return fmt.Errorf("listener %s has TLS settings (listener.name.%s.ssl.…) but would serve plaintext: set listener.security.protocol.map=%[1]s:%[3]s", l.Name, strings.ToLower(l.Name), tlsWord)
 		}
 	}
 	if slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS }) || o.Given["tls.server.mode"] != "" && o.RocketMQTLS.Mode != disabled {
@@ -80,31 +80,30 @@ func (o *Options) validateTLS() error {
 	}
 	for s := range allSettings {
 		if place, given := o.Given[s.Name]; given && strings.HasPrefix(s.Name, sslSettings) {
-			return fmt.Errorf("%s, %s: no listener speaks TLS, so it would secure nothing; for Kafka's clients one does as listeners=%s://:9093, "+
-				"and between nodes with listener.security.protocol.map=%[4]s:%[3]s", s.Name, place, tlsWord, Controller)
+			return fmt.Errorf("%s, %s: no listener uses TLS, so the setting has no effect; use listeners=%s://:9093 for Kafka clients, or listener.security.protocol.map=%[4]s:%[3]s between nodes", s.Name, place, tlsWord, Controller)
 		}
 	}
 	return nil
 }
 
-// incomplete says what is missing of a listener's settings.
+// checkComplete returns an error if a listener's TLS settings are incomplete or ambiguous.
 func (t *TLS) incomplete(l Listener, asks bool) error {
 	for _, missing := range []struct {
 		is    bool
 		names string
 	}{
-		{t.Keystore == "" && (t.Key == "" || t.Chain == ""), "this node's key and certificate: ssl.keystore.location, or ssl.keystore.key and ssl.keystore.certificate.chain"},
-		{asks && t.Truststore == "" && t.Authorities == "", "the authority that the certificates are from which others show: ssl.truststore.location or ssl.truststore.certificates"},
-		{t.Keystore != "" && t.Key+t.Chain != "" || t.Truststore != "" && t.Authorities != "", "it once: there is a file and a text for the same thing (ssl.*)"},
+		{t.Keystore == "" && (t.Key == "" || t.Chain == ""), "needs this node's key and certificate: set ssl.keystore.location, or ssl.keystore.key and ssl.keystore.certificate.chain"},
+		{asks && t.Truststore == "" && t.Authorities == "", "needs a CA to verify remote certificates: set ssl.truststore.location or ssl.truststore.certificates"},
+		{t.Keystore != "" && t.Key+t.Chain != "" || t.Truststore != "" && t.Authorities != "", "has both a file and an inline value for the same store (ssl.*): set only one"},
 	} {
 		if missing.is {
-			return fmt.Errorf("listener %s speaks %s and has to be told %s", l.Name, tlsWord, missing.names)
+			return fmt.Errorf("listener %s uses %s and %s", l.Name, tlsWord, missing.names)
 		}
 	}
 	return nil
 }
 
-// secureNodes prepares what secures the connections between nodes; nil where nothing does.
+// secureNodes returns the TLS configuration for peer connections, or nil if they are plaintext.
 func (o *Options) secureNodes() (*peer.TLS, error) {
 	i := slices.IndexFunc(o.Listeners, func(l Listener) bool { return l.TLS && l.Protocol == Controller })
 	if i < 0 {
@@ -123,8 +122,7 @@ func (o *Options) secureNodes() (*peer.TLS, error) {
 	}
 	for _, l := range o.Listeners {
 		if other := o.tlsOf(l); l.TLS && l.Protocol != Controller && other.asksForCertificates() && other.Truststore == t.Truststore && other.Authorities == t.Authorities {
-			o.Logger.Warn("clients and nodes have certificates of the same authorities, so every client that reaches the nodes' listener can join as a node; "+
-				"listener.name.controller.ssl.truststore.location can name others for nodes", "listener", l.Name)
+			o.Logger.Warn("clients and nodes share the same CAs, so any client that can reach the controller listener can join as a node; set listener.name.controller.ssl.truststore.location to separate CAs for nodes", "listener", l.Name)
 		}
 	}
 	return secured, nil
@@ -134,19 +132,19 @@ func (t *TLS) asksForCertificates() bool {
 	return t.ClientAuth == anyCertificate || t.ClientAuth == ownCertificate
 }
 
-// clientTLS secures the connections of a listener's clients.
+// clientTLS is the TLS configuration of a client listener.
 type clientTLS struct {
-	store      *certificates.Store             // nil: they are shown a certificate of no authority
-	selfSigned func() (tls.Certificate, error) // that one
+	store      *certificates.Store             // nil: use a self-signed certificate
+	selfSigned func() (tls.Certificate, error) // returns the self-signed certificate
 	asks       tls.ClientAuthType
-	oldest     uint16 // version
+	oldest     uint16 // TLS version
 	newest     uint16
 	ciphers    []uint16
 	rules      principalRules
-	optional   bool // clients that speak without TLS are let in, too
+	optional   bool // plaintext clients are accepted too
 }
 
-// secureClients prepares what secures the connections of a listener's clients; nil where nothing does.
+// secureClients returns the TLS configuration of a client listener, or nil if it is plaintext.
 func (o *Options) secureClients(l Listener) (*clientTLS, error) {
 	switch {
 	case l.forRocketMQ():
@@ -156,7 +154,7 @@ func (o *Options) secureClients(l Listener) (*clientTLS, error) {
 	}
 	t := o.tlsOf(l)
 	if l.SASL && t.ClientAuth == "" && o.TLS.ClientAuth == ownCertificate {
-		o.Logger.Warn("ssl.client.auth does not hold where clients log in; listener.name."+strings.ToLower(l.Name)+".ssl.client.auth asks them for a certificate", "listener", l.Name)
+		o.Logger.Warn("ssl.client.auth does not apply to SASL listeners; set listener.name."+strings.ToLower(l.Name)+".ssl.client.auth to require client certificates", "listener", l.Name)
 	}
 	asks := map[string]tls.ClientAuthType{anyCertificate: tls.VerifyClientCertIfGiven, ownCertificate: tls.RequireAndVerifyClientCert}[t.ClientAuth]
 	if err := t.incomplete(l, asks != tls.NoClientCert); err != nil {
@@ -189,11 +187,11 @@ func (o *Options) secureBy(l Listener, t *TLS, asks tls.ClientAuthType) (c *clie
 	return c, nil
 }
 
-// config is what a connection goes by that begins now.
+// config returns the TLS configuration for a new connection.
 func (c *clientTLS) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	config := &tls.Config{
 		MinVersion: c.oldest, MaxVersion: c.newest, CipherSuites: c.ciphers, ClientAuth: c.asks, DynamicRecordSizingDisabled: true,
-		SessionTicketsDisabled: true, // each connection shows the certificates of its day
+		SessionTicketsDisabled: true, // every connection is verified against the current certificates
 	}
 	if c.store == nil {
 		own, err := c.selfSigned()
@@ -208,19 +206,19 @@ func (c *clientTLS) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	return config, nil
 }
 
-// wire says how a listener's connections are secured; nil where c is.
+// wire returns the listener's TLS options, or nil if c is nil.
 func (c *clientTLS) wire() *wire.TLSOptions {
 	if c == nil {
 		return nil
 	}
 	t := &wire.TLSOptions{Config: c.config, Optional: c.optional}
-	if c.asks >= tls.VerifyClientCertIfGiven { // what nobody has verified proves nothing
+	if c.asks >= tls.VerifyClientCertIfGiven { // an unverified certificate proves no identity
 		t.Principal = c.principal
 	}
 	return t
 }
 
-// principal is who a client is that shows a certificate.
+// principal returns the principal of a client certificate.
 func (c *clientTLS) principal(shown *x509.Certificate) (string, error) {
 	name, err := distinguishedName(shown.RawSubject)
 	if err == nil {
@@ -229,7 +227,8 @@ func (c *clientTLS) principal(shown *x509.Certificate) (string, error) {
 	return "User:" + name, err
 }
 
-// certificateEnds is when the first of the certificates ends that this node shows others; false if it shows none that is from an authority.
+// certificateExpiry returns the earliest expiry of the certificates that this node presents, or false if none is
+// configured.
 func (b *Broker) certificateEnds() (first time.Time, any bool) {
 	note := func(ends time.Time) {
 		if !any || ends.Before(first) {
@@ -247,7 +246,7 @@ func (b *Broker) certificateEnds() (first time.Time, any bool) {
 	return first, any
 }
 
-// credentials reads what the settings lead to.
+// credentials reads the keys and certificates that the settings refer to.
 func (o *Options) credentials(t *TLS) (c certificates.Credentials, err error) {
 	const most = 1 << 20
 	read := func(file, setting, text string) certificates.Text {
@@ -261,7 +260,7 @@ func (o *Options) credentials(t *TLS) (c certificates.Credentials, err error) {
 		if text := charset.Decode(b); strings.Contains(text, "-----BEGIN ") {
 			return certificates.Text{Source: file, Text: pemLines(text)}
 		}
-		return certificates.Text{Source: file, Text: string(b)} // whoever reads it tells what it is
+		return certificates.Text{Source: file, Text: string(b)} // the parser detects the format
 	}
 	c.Chain = read(t.Keystore, "ssl.keystore.certificate.chain", t.Chain)
 	switch {
@@ -280,17 +279,17 @@ func (o *Options) credentials(t *TLS) (c certificates.Credentials, err error) {
 	return c, err
 }
 
-// pemLines gives the marks of PEM lines of their own. They lose them in settings that are one line, as Kafka's documentation has them, and in
-// variables, where "\n" stands for a line's end.
+// pemLines puts the PEM boundaries on their own lines. Line breaks are lost in single-line settings, as in Kafka's
+// documentation, and are written as "\n" in environment variables.
 func pemLines(text string) string {
 	return pemMark.ReplaceAllString(strings.ReplaceAll(text, `\n`, "\n"), "\n$0\n")
 }
 
 var pemMark = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 ]+-----`)
 
-var errOldTLS = errors.New("versions before TLS 1.2 are not spoken; allowed are TLSv1.2 and TLSv1.3")
+var errOldTLS = errors.New("TLS versions before 1.2 are not supported; use TLSv1.2 or TLSv1.3")
 
-// versions are the oldest and the newest version of TLS that clients may speak. Older ones that are named, too, are passed over.
+// versions returns the minimum and maximum TLS version for clients. Listed versions before 1.2 are ignored.
 func (t *TLS) versions() (oldest, newest uint16, err error) {
 	oldest, newest = tls.VersionTLS12, tls.VersionTLS13
 	named := split(strings.ToUpper(t.Versions))
@@ -307,7 +306,8 @@ func (t *TLS) versions() (oldest, newest uint16, err error) {
 	return oldest, newest, err
 }
 
-// ciphers are those of TLS 1.2 that are named and served. Those of TLS 1.3 are all as good, and always served.
+// ciphers returns the configured TLS 1.2 cipher suites that are supported. All TLS 1.3 suites are secure and always
+// enabled.
 func (t *TLS) ciphers() (all []uint16) {
 	named := split(strings.ToUpper(t.Ciphers))
 	for _, c := range tls.CipherSuites() {

@@ -10,10 +10,10 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 )
 
-// ofListener is the name of a setting of TLS for one listener, as Kafka has it.
+// ofListener returns Kafka's per-listener alias of a setting.
 func ofListener(name string) []Alias { return []Alias{{Name: "listener.name.*." + name}} }
 
-// listener is the listener that a setting's name is about, in lower case; "" if it is about all.
+// listener returns the lower-case listener name in a per-listener setting name, or "" for a global setting.
 func (a *Alias) listener(name string) string {
 	if a == nil || !strings.Contains(a.Name, "*") {
 		return ""
@@ -22,7 +22,7 @@ func (a *Alias) listener(name string) string {
 	return strings.ToLower(name[len(before) : len(name)-len(behind)])
 }
 
-// setOwn gives listeners what is set for them alone, over what is set for all. chosen has it by listener.
+// applyListenerOverrides applies per-listener settings on top of the global ones. chosen is keyed by listener name.
 func (o *Options) setOwn(chosen map[string]map[*Setting]GivenSetting) error {
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		i := o.listener(strings.ToUpper(name))
@@ -39,7 +39,7 @@ func (o *Options) setOwn(chosen map[string]map[*Setting]GivenSetting) error {
 			if !isSet {
 				continue
 			}
-			err := fmt.Errorf("there is no such listener%s", o.listenerNames())
+			err := fmt.Errorf("unknown listener%s", o.listenerNames())
 			if i >= 0 {
 				err = s.field.set(&own, a.Value)
 			}
@@ -60,10 +60,10 @@ func (o *Options) setOwn(chosen map[string]map[*Setting]GivenSetting) error {
 	return nil
 }
 
-// storeTypes are the forms in which keys and certificates are read. Java reads PKCS12 by the name JKS, too.
+// storeTypes are the supported keystore formats. Java also reads PKCS12 files under the type JKS.
 var storeTypes = []string{"PEM", "PKCS12", "JKS"}
 
-// storeType is what a file is said to be.
+// storeType is the declared format of a keystore or truststore.
 type storeType func(o *Options) *string
 
 func (storeType) kind() controller.ConfigType { return controller.TypeString }
@@ -73,15 +73,15 @@ func (f storeType) set(o *Options, text string) error {
 	return nil
 }
 
-// secret is a text that is shown to nobody.
+// secret is a string setting whose value is never displayed.
 type secret struct{ text }
 
 func (secret) kind() controller.ConfigType { return controller.TypePassword }
 
-// clientAuthField is what RocketMQ's clients are asked for, in RocketMQ's words.
+// clientAuthField is the client authentication mode for RocketMQ clients, with RocketMQ's values.
 type clientAuthField struct{}
 
-// clientAuthWords are those words, by ours.
+// rocketClientAuthValues maps ssl.client.auth values to RocketMQ's.
 var clientAuthWords = map[string]string{"": noCertificate, anyCertificate: "optional", ownCertificate: "require"}
 
 func (clientAuthField) kind() controller.ConfigType { return controller.TypeString }

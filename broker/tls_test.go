@@ -22,7 +22,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestKeysAsTheyAreSaved: PEM is read in whatever way an editor, a shell or a settings file has written it.
+// PEM is accepted in the forms that editors, shells and configuration files produce.
 func TestKeysAsTheyAreSaved(t *testing.T) {
 	ca, err := authority.New("nodes")
 	must.OK(t, err)
@@ -73,8 +73,8 @@ func mustSecure(t *testing.T, o *Options) {
 	}
 }
 
-// TestClientsByTLS: clients of all protocols are served by TLS, those of Kafka by a certificate of their own, and get a new certificate of the node
-// while it runs.
+// Clients of all protocols connect with TLS, Kafka clients with mutual TLS, and the node's certificate can be rotated
+// at runtime.
 func TestClientsByTLS(t *testing.T) {
 	fs := vfs.NewMemory()
 	clients, err := authority.New("clients")
@@ -84,14 +84,14 @@ func TestClientsByTLS(t *testing.T) {
 	must.OK(t, err)
 	alice, err := tls.X509KeyPair([]byte(certificate), []byte(key))
 	must.OK(t, err)
-	// issue gives the node a certificate of a new authority, and returns what clients need who know that.
+	// issue gives the node a certificate from a new CA, and returns a client configuration that trusts the CA.
 	issue := func() *tls.Config {
 		t.Helper()
 		ca, err := authority.New("nodes")
 		must.OK(t, err)
 		certificate, key, err := ca.Issue("node", "127.0.0.1", time.Now().Add(time.Hour))
 		must.OK(t, err)
-		_ = fs.Remove("node.pem") // there may be none
+		_ = fs.Remove("node.pem") // it may not exist
 		save(t, fs, "node.pem", key+certificate)
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM([]byte(ca.PEM))
@@ -120,7 +120,7 @@ func TestClientsByTLS(t *testing.T) {
 	old := kafka(config)
 	must.OK(t, old.ProduceSync(patience(t), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
 	renewed := issue()
-	must.OK(t, old.ProduceSync(patience(t), &kgo.Record{Topic: "orders", Value: []byte("two")}).FirstErr()) // on the connection that it has
+	must.OK(t, old.ProduceSync(patience(t), &kgo.Record{Topic: "orders", Value: []byte("two")}).FirstErr()) // on its existing connection
 	if got := kafka(renewed).PollFetches(patience(t)).Records(); len(got) == 0 || string(got[0].Value) != "one" {
 		t.Errorf("got %v", got)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// admin is a tool of RocketMQ's that goes from broker to broker.
+// admin is a RocketMQ tool that addresses one broker at a time.
 type admin struct {
 	t       *testing.T
 	nodes   []*Broker
@@ -37,7 +37,7 @@ func newAdmin(t *testing.T, nodes []*Broker) *admin {
 	return a
 }
 
-// tell says something to one broker and returns the code of its answer.
+// send sends a request to one broker and returns the response code.
 func (a *admin) tell(broker int, r *remoting.Command) remoting.ResponseCode {
 	a.t.Helper()
 	_, err := a.client.AskBroker(patience(a.t), a.brokers[broker], r)
@@ -56,7 +56,7 @@ func (a *admin) must(broker int, r *remoting.Command) {
 	}
 }
 
-// catchUp lets all nodes know what one was told: the next question may come to another.
+// catchUp waits until all nodes have applied the last change, because the next request may go to another node.
 func (a *admin) catchUp() {
 	a.t.Helper()
 	for _, b := range a.nodes {
@@ -64,7 +64,7 @@ func (a *admin) catchUp() {
 	}
 }
 
-// route writes a topic's queues as NUMBER:read/write/perm.
+// route formats a topic's queues as NUMBER:read/write/perm.
 func (a *admin) route(topic string) string {
 	a.t.Helper()
 	a.catchUp()
@@ -98,7 +98,7 @@ func deleteTopic(topic string) *remoting.Command {
 	return remoting.NewRequest(remoting.DeleteTopicInBroker).Field("topic", topic)
 }
 
-// TestTopicsBrokerByBroker: tools of RocketMQ's say to each broker how a topic shall be there, and to each that it shall go.
+// RocketMQ's tools configure and delete a topic on each broker separately.
 func TestTopicsBrokerByBroker(t *testing.T) {
 	a := newAdmin(t, openTogether(t, threeNodes(t)))
 	partitions := func(name string, want int) {
@@ -142,7 +142,7 @@ func TestTopicsBrokerByBroker(t *testing.T) {
 	}
 }
 
-// TestDeletionOnOneBroker takes the messages of that broker, and no others.
+// Deleting a topic on one broker removes only that broker's messages.
 func TestDeletionOnOneBroker(t *testing.T) {
 	a := newAdmin(t, openTogether(t, threeNodes(t)))
 	for i := range a.brokers {
@@ -177,7 +177,7 @@ func setGroup(fields string) *remoting.Command {
 	return r
 }
 
-// TestGroupsBrokerByBroker: a group can be closed on one broker, and its progress there be forgotten.
+// A group can be disabled on one broker, and its offsets deleted there.
 func TestGroupsBrokerByBroker(t *testing.T) {
 	a := newAdmin(t, openTogether(t, threeNodes(t)))
 	for i := range a.brokers {
@@ -234,7 +234,7 @@ func TestGroupsBrokerByBroker(t *testing.T) {
 		a.must(i, deleteTopic("T"))
 	}
 	a.must(1, remove)
-	await(t, "no broker knows the group", func() bool { // the last commits are gone here once this replica has heard of it
+	await(t, "no broker knows the group", func() bool { // the last offsets disappear once this replica applies the deletion
 		return a.tell(0, remoting.NewRequest(remoting.GetSubscriptionGroupConfig).Field("group", "g")) == remoting.SubscriptionGroupNotExist
 	})
 }

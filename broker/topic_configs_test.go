@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestATopicSaysHowItIs: what a topic says wins over the node's settings, as far as a node can do it.
+// Topic configs override the node's settings, within the node's limits.
 func TestATopicSaysHowItIs(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.MemoryBytes = 4 << 30
@@ -37,7 +37,7 @@ func TestATopicSaysHowItIs(t *testing.T) {
 	}
 	for name, configs := range map[string]string{
 		"large": "max.message.bytes=10000000", "kept": "cleanup.policy=", "unclean": "unclean.leader.election.enable=true",
-		"my-topic": "max.message.bytes=64000 flush.messages=1", // as Kafka's documentation has it
+		"my-topic": "max.message.bytes=64000 flush.messages=1", // the example from Kafka's documentation
 	} {
 		if err := create(name, strings.Fields(configs)...); err.Error() != "" {
 			t.Errorf("%s: %v", configs, err)
@@ -61,7 +61,7 @@ func TestATopicSaysHowItIs(t *testing.T) {
 	}
 }
 
-// TestOldRecordsGoByBothPolicies: a topic's own over the node's, and none deletes nothing.
+// A topic's cleanup policy overrides the node's, and an empty policy deletes nothing.
 func TestOldRecordsGoByBothPolicies(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	admin := operate(t, b)
@@ -96,8 +96,7 @@ func TestOldRecordsGoByBothPolicies(t *testing.T) {
 	}
 }
 
-// TestLargeMessagesReachEveryReplica: a node takes messages that are larger than its own memory would let clients send, because others have
-// taken them.
+// A node replicates messages that other nodes accepted, even if its own memory budget would reject them from clients.
 func TestLargeMessagesReachEveryReplica(t *testing.T) {
 	options := threeNodes(t)
 	options[0].MemoryBytes = 4 << 30
@@ -110,7 +109,7 @@ func TestLargeMessagesReachEveryReplica(t *testing.T) {
 	for ctx := patience(t); !store.Log().IsLeader(); {
 		for _, b := range nodes[1:] {
 			if led, _ := (node{b}).Store(home); led.Log().IsLeader() {
-				_ = led.Log().Transfer(ctx, raftlog.ReplicaID(replica.ID)) // else it is tried again
+				_ = led.Log().Transfer(ctx, raftlog.ReplicaID(replica.ID)) // retried on failure
 			}
 		}
 		select {

@@ -14,22 +14,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// What /metrics shows of topics and groups is read when it is asked for: the shards know it anyway, so that nothing has to be
-// counted twice, counters survive a restart, and what is deleted leaves. Options.MetricsTopics bounds it.
+// Topic and group metrics are read from the shards at scrape time. Nothing is counted twice, counters survive a
+// restart, and deleted topics and groups disappear. Options.MetricsTopics limits the number of series.
 //
-// A fact has a name of ours and those by which the boards of others know it; families.go has them all.
+// Each value is exported under duolog's name and under the names that existing dashboards use; see families.go.
 
-// queuesPerTopic is how many queues have rows of their own for each topic that may have some.
+// queuesPerTopic is the number of per-queue series allowed for each exported topic.
 const queuesPerTopic = 4
 
-// census is what one scrape finds. It is gathered first, in tables whose size follows from the bounds, and then shown by one metric after the
-// other.
+// scrape holds the data of one scrape. It is first collected into tables of bounded size, and then emitted one metric
+// at a time.
 type census struct {
 	b    *Broker
 	img  *image.Image
 	show metrics.Show
 	now  int64
-	sync map[image.ShardID]int // replicas in sync, of the shards that this node leads
+	sync map[image.ShardID]int // number of in-sync replicas of each shard that this node leads
 
 	topics    []topicFacts
 	queues    []queueFacts
@@ -37,8 +37,8 @@ type census struct {
 	groups    []groupFacts
 	lags      []lagFacts
 	committed []committedFacts
-	far       []farProgress // what of lags and committed other nodes know
-	farLeft   int           // for which there was no room in it
+	far       []farProgress // group offsets in queues whose lag only other nodes know
+	farLeft   int           // entries that did not fit in remote
 	left      []leftFacts
 }
 
@@ -47,7 +47,7 @@ type (
 	topicFacts struct {
 		name                    string
 		partitions              int
-		led                     bool // this node leads some of them
+		led                     bool // this node leads some of the partitions
 		records, written, kept  int64
 		recordsRead, writtenOut int64
 		compacted               bool
@@ -73,7 +73,7 @@ type (
 	lagFacts struct {
 		group, topic       string
 		committed, records int64
-		since              int64 // when the oldest record that it has not read was stored, in ms; 0: it has read all
+		since              int64 // store time of the oldest unconsumed record, in ms; 0: no lag
 	}
 	committedFacts struct {
 		group, topic   string
@@ -86,7 +86,7 @@ type (
 	}
 )
 
-// showTopics shows topics and groups at every scrape from now on.
+// registerTopicMetrics adds topic and group metrics to every scrape.
 func showTopics(b *Broker) {
 	b.metrics.Rows(func(show metrics.Show) { b.census(show) })
 }
@@ -100,12 +100,12 @@ func (b *Broker) census(show metrics.Show) {
 	c.showTables()
 }
 
-// rocketNode are the values of the labels by which RocketMQ's metrics name a node.
+// rocketNode returns the label values that identify a node in RocketMQ's metrics.
 func (b *Broker) rocketNode() []string {
 	return []string{b.now().ClusterName, "broker", strconv.Itoa(int(b.opts.NodeID))}
 }
 
-// cluster shows what there is one of.
+// cluster emits the metrics without labels.
 func (c *census) cluster() {
 	c.sync = map[image.ShardID]int{}
 	led, held, under := 0, 0, 0
@@ -142,7 +142,7 @@ func (c *census) cluster() {
 	c.show(underReplicated, float64(under))
 }
 
-// compaction shows what waits for compaction on this node, whoever leads.
+// compaction emits this node's compaction backlog, for leaders and followers.
 func (c *census) compaction() {
 	all := rocketcore.Backlogs{Looked: time.Now()}
 	for _, store := range *c.b.shards.open.Load() {
@@ -157,15 +157,15 @@ func (c *census) compaction() {
 	c.show(cleanerAway, float64(time.Since(all.Looked).Milliseconds()))
 }
 
-// led is the store of a shard that this node leads. What the others lead they show themselves, so that sums over all nodes
-// are right.
+// led returns the store of a shard if this node leads it. Only leaders report a shard, so that cluster-wide sums are
+// correct.
 func (c *census) led(id image.ShardID) (*rocketcore.Store, bool) {
 	store, _ := c.b.shards.store(id)
 	_, leads := c.sync[id]
 	return store, leads
 }
 
-// countTopics looks at the first topics by name.
+// countTopics collects the first topics in name order.
 func (c *census) countTopics(most int) {
 	shown := map[message.TopicID]string{}
 	leftQueues := 0
@@ -180,7 +180,7 @@ func (c *census) countTopics(most int) {
 	c.countGiven(shown, most)
 }
 
-// countTopic looks at one topic, and returns how many of its queues there was no room for.
+// countTopic collects one topic, and returns the number of its queues that exceeded the limit.
 func (c *census) countTopic(t *image.Topic, most int) (left int) {
 	sum := topicFacts{name: t.Name, partitions: len(t.Queues)}
 	for number := range t.Queues {
@@ -192,7 +192,7 @@ func (c *census) countTopic(t *image.Topic, most int) (left int) {
 		sum.led = true
 		b, err := store.Bounds(queue(t, number))
 		if err != nil {
-			continue // it was deleted meanwhile
+			continue // deleted in the meantime
 		}
 		sum.records, sum.written, sum.kept = sum.records+int64(b.End), sum.written+b.Written, sum.kept+b.Bytes
 		if dirty, ok := store.Backlog(queue(t, number)); ok {
@@ -202,14 +202,14 @@ func (c *census) countTopic(t *image.Topic, most int) (left int) {
 			left++
 			continue
 		}
-		shard, _ := c.img.Shard(home) // its leader found it there
+		shard, _ := c.img.Shard(home) // exists, because this node leads it
 		c.queues = append(c.queues, queueFacts{t.Name, number, b.Start, b.End, b.Bytes, len(shard.Replicas), c.sync[home]})
 	}
 	c.topics = append(c.topics, sum)
 	return left
 }
 
-// countGiven looks at what consumers were given of the topics that are shown. Several shards may tell of one group.
+// countDeliveries collects the delivery counters of the exported topics. Several shards can report the same group.
 func (c *census) countGiven(shown map[message.TopicID]string, most int) {
 	type pair struct{ topic, group string }
 	pairs, topics := map[pair]rocketcore.Delivery{}, map[string]rocketcore.Delivery{}
@@ -238,7 +238,7 @@ func (c *census) countGiven(shown map[message.TopicID]string, most int) {
 	c.given = c.given[:min(len(c.given), most)]
 }
 
-// countGroups looks at the first groups by name.
+// countGroups collects the first groups in name order.
 func (c *census) countGroups(most int) {
 	sizes := c.b.fronts.groups.GroupSizes()
 	names := slices.Sorted(maps.Keys(sizes))
@@ -256,15 +256,15 @@ func (c *census) countGroups(most int) {
 	}
 }
 
-// countGroup looks at a group's progress in each topic that it reads.
+// countGroup collects a group's lag in each topic that it consumes.
 func (c *census) countGroup(group string, most int) {
 	home, ok := c.led(c.img.Slot(group))
 	if !ok {
 		return
 	}
-	at := map[*image.Topic]int{} // in c.lags
+	at := map[*image.Topic]int{} // index in c.lags
 	for _, p := range c.b.groupProgress(c.img, home, group) {
-		t, _ := c.img.TopicByID(image.UUID(p.Queue.Topic)) // it was found there
+		t, _ := c.img.TopicByID(image.UUID(p.Queue.Topic)) // groupProgress has checked that it exists
 		i, known := at[t]
 		if !known {
 			if len(c.lags) == most {
@@ -288,7 +288,7 @@ func (c *census) countGroup(group string, most int) {
 	}
 }
 
-// addUnread adds a queue to how far a group is behind.
+// addLag adds a queue's lag to a group's total.
 func (c *census) addUnread(topic string, number int32, u unread, sum *lagFacts, most int) {
 	sum.committed, sum.records = sum.committed+max(int64(u.Offset), 0), sum.records+u.Behind
 	if u.Since != 0 && (sum.since == 0 || u.Since < sum.since) {

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// rowsOf are the rows of a metric at a scrape.
+// rowsOf returns the series of a metric in a scrape.
 func rowsOf(b *Broker, name string) (rows []string) {
 	w := httptest.NewRecorder()
 	b.metrics.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
@@ -25,7 +25,7 @@ func rowsOf(b *Broker, name string) (rows []string) {
 	return rows
 }
 
-// TestLagIsShown: what a group has yet to read, in records and in time, whatever retention has taken meanwhile.
+// A group's lag is exported in records and in time, and accounts for records that retention has deleted.
 func TestLagIsShown(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	topic := ensure(t, b, "orders", 2)
@@ -57,7 +57,7 @@ func TestLagIsShown(t *testing.T) {
 	}
 }
 
-// TestScrapesAreBounded: there are as many rows as there may be, and the number of what is left out.
+// A scrape respects the series limit and reports how many were omitted.
 func TestScrapesAreBounded(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.MetricsTopics = 2
@@ -77,7 +77,7 @@ func TestScrapesAreBounded(t *testing.T) {
 	}
 }
 
-// TestAMetricStandsInOnePlace: parsers refuse a page in which one begins twice.
+// The series of a metric are contiguous, because parsers reject a metric that appears twice.
 func TestAMetricStandsInOnePlace(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	for _, name := range []string{"a", "b"} {

@@ -14,53 +14,54 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// A node that leads a shard gives it to another one that should lead it instead:
+// A shard's leader transfers leadership in these cases:
 //
-//   - The shard's preferred leader, its first replica, gets it back when it has been well for a while.
-//   - A node whose disk is full refuses writes. Where a replica has room, that one leads until there is room here again.
-//   - Kafka's clients ask leaders alone. So a node without a listener for them leads none that a node with one could lead. RocketMQ's clients
-//     come by any node that has a listener for them, and it passes on what they ask.
-//   - A replica with a corrupt file hands over by itself (package raftlog), and gets no leadership until it is repaired.
-//   - A node that stops hands over what it leads.
+//   - The shard's preferred leader, its first replica, regains leadership once it has been healthy for a while.
+//   - A node whose disk is full rejects writes. A replica with free space leads until the node has space again.
+//   - Kafka clients send requests only to leaders, so a node without a Kafka listener yields to a node that has one.
+//     RocketMQ clients can use any node with a RocketMQ listener, which forwards their requests.
+//   - A replica with a corrupt file transfers leadership by itself (package raftlog), and receives none until it is
+//     repaired.
+//   - A node that shuts down transfers all its leaderships.
 
 const (
-	// transferInterval is the time between two looks at whether another node should lead.
+	// transferInterval is the interval between checks of whether another node should lead.
 	transferInterval = 500 * time.Millisecond
-	// transferTimeout bounds one change of leadership.
+	// transferTimeout limits one leadership transfer.
 	transferTimeout = 2 * time.Second
-	// handBackAfter is how long a preferred leader is well before it gets its shard back.
+	// handBackAfter is how long a preferred leader must be healthy before it regains leadership.
 	handBackAfter = 3 * time.Second
-	// handBackLag is how many entries it may be behind.
+	// handBackLag is the maximum lag, in entries, of a transfer target.
 	handBackLag = 100
-	// roomTimeout is how long a node may take to say whether it has room.
+	// diskCheckTimeout limits the query of a node's free disk space.
 	roomTimeout = 500 * time.Millisecond
 )
 
-// transfer gives the shard to another node that should lead it, if there is one.
+// transfer moves the shard's leadership whenever another node should lead.
 func (l *leadership) transfer(ctx context.Context) {
-	var well time.Time // since when the preferred leader could lead; zero while it can't
-	told := false      // the log says that Kafka's clients can't reach the shard
+	var well time.Time // zero while the preferred leader cannot lead
+	told := false      // the warning that Kafka clients cannot reach the shard was logged
 	for range ticks.Every(ctx, transferInterval) {
 		shard, ok := l.b.meta.Image().Shard(l.id)
 		if !ok {
 			continue
 		}
 		if l.b.disk.full() != nil {
-			l.giveAway(ctx, shard, shard.Replicas, "the disk is full")
+			l.giveAway(ctx, shard, shard.Replicas, "disk full")
 		}
 		if !l.meetsKafka(l.b.id()) {
 			met := slices.DeleteFunc(slices.Clone(shard.Replicas), func(r image.Replica) bool { return !l.meetsKafka(r.Node) })
-			l.giveAway(ctx, shard, met, "this node has no listener for Kafka's clients")
+			l.giveAway(ctx, shard, met, "this node has no Kafka listener")
 			if len(met) == 0 && !told && l.anyMeetsKafka() {
 				told = true
-				l.b.log.Warn("Kafka's clients can't reach a shard: other nodes have a listener for them, and none of those that have the shard", "shard", shard.Name)
+				l.b.log.Warn("Kafka clients cannot reach shard: none of the nodes with a Kafka listener has a replica", "shard", shard.Name)
 			}
 		}
 		well = l.handBack(ctx, shard, well)
 	}
 }
 
-// giveAway gives the shard to the first of the replicas that could lead it.
+// transferToAny transfers leadership to the first of the replicas that can lead.
 func (l *leadership) giveAway(ctx context.Context, shard *image.Shard, replicas []image.Replica, why string) {
 	for _, r := range replicas {
 		if !l.couldLead(ctx, r, l.store) {
@@ -69,12 +70,13 @@ func (l *leadership) giveAway(ctx context.Context, shard *image.Shard, replicas 
 		ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 		defer cancel()
 		err := l.store.Log().Transfer(ctx, raftlog.ReplicaID(r.ID))
-		l.b.log.Warn(why+": another node is to lead a shard", "shard", shard.Name, "node", r.Node, "err", err)
+		l.b.log.Warn(why+": transferring shard leadership", "shard", shard.Name, "node", r.Node, "err", err)
 		return
 	}
 }
 
-// handBack gives the shard to its preferred leader when that has been well for a while. It returns since when it has been.
+// handBack transfers leadership to the preferred leader once that has been healthy for handBackAfter. It returns the
+// time since which it has been healthy.
 func (l *leadership) handBack(ctx context.Context, shard *image.Shard, well time.Time) time.Time {
 	preferred := shard.Replicas[0]
 	node, ok := l.b.meta.Image().Node(preferred.Node)
@@ -92,12 +94,13 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, well time
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	if err := l.store.Log().Transfer(ctx, raftlog.ReplicaID(preferred.ID)); err != nil && ctx.Err() == nil {
-		l.b.log.Warn("a shard could not be given back to its preferred leader", "shard", l.id, "err", err)
+		l.b.log.Warn("failed to transfer shard leadership to the preferred leader", "shard", l.id, "err", err)
 	}
-	return time.Time{} // if it has failed, it is not tried again at once
+	return time.Time{} // a failed transfer is not retried immediately
 }
 
-// couldLead says whether another replica votes and is near enough to lead a shard at once, and its node has room for what is written.
+// couldLead reports whether another replica is a voter, is caught up enough to lead immediately, and has free disk
+// space.
 func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) bool {
 	node, ok := s.b.meta.Image().Node(r.Node)
 	if !ok || node.Fenced || r.Node == s.b.id() || s.meetsKafka(s.b.id()) && !s.meetsKafka(r.Node) {
@@ -116,13 +119,13 @@ func (s *shards) anyMeetsKafka() bool {
 	return false
 }
 
-// meetsKafka says whether a node has a listener for Kafka's clients.
+// hasKafkaListener reports whether a node has a Kafka listener.
 func (s *shards) meetsKafka(id image.NodeID) bool {
 	node, ok := s.b.meta.Image().Node(id)
 	return ok && slices.ContainsFunc(node.Listeners, func(l image.Listener) bool { return l.Protocol == string(Kafka) })
 }
 
-// hasRoom asks a node whether its disk has room and its replica of a log has no corrupt file.
+// hasDiskSpace reports whether a node has free disk space and its replica of a log has no corrupt file.
 func (p *peers) hasRoom(ctx context.Context, node image.NodeID, log raftlog.UID) bool {
 	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
 	defer cancel()
@@ -130,7 +133,7 @@ func (p *peers) hasRoom(ctx context.Context, node image.NodeID, log raftlog.UID)
 	return err == nil
 }
 
-// answerRoom responds to hasRoom.
+// handleDiskSpace serves hasDiskSpace.
 func (p *peers) answerRoom(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
 	if err := p.soundReplica(log); err != nil {
 		return nil, err
@@ -138,8 +141,8 @@ func (p *peers) answerRoom(_ context.Context, _ peer.Identity, log []byte) ([]by
 	return nil, p.b.disk.full()
 }
 
-// handOver gives all shards that this node leads to others, before it stops. A failure costs one election, and is expected
-// when the other nodes are shutting down too.
+// handOver transfers all of this node's leaderships before shutdown. A failure costs one election, and is expected when
+// the other nodes are shutting down too.
 func (s *shards) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
@@ -162,11 +165,11 @@ func (s *shards) handOver(ctx context.Context) {
 		s.b.log.Info("failed to transfer metadata quorum leadership before shutdown", "err", err)
 	}
 	if moved.Load() {
-		// Clients ask here once more and are told who leads now. One whose connection ended without an answer would come back with
-		// a new one, and some take it for a refusal if that ends as well.
+		// Keep serving briefly, so that clients are redirected to the new leaders. A client whose connection closed
+		// without a response would reconnect, and some clients treat a second closed connection as a rejection.
 		<-time.After(s.b.opts.DrainTimeout / farewellShare)
 	}
 }
 
-// farewellShare is the part of a stop's time in which a node that has handed its shards over goes on telling clients so: a tenth.
+// redirectShare gives a tenth of the drain timeout to redirecting clients after the leadership transfers.
 const farewellShare = 10

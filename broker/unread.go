@@ -7,20 +7,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Offsets of progress in queues in which a group has committed nothing.
+// Placeholder offsets for queues in which a group has not committed.
 const (
-	nothingCommitted message.Offset = -1 // it has everything to read
-	fromTheEnd       message.Offset = -2 // it begins at the end; where that is, the queue's replicas know
+	nothingCommitted message.Offset = -1 // the group starts at the beginning
+	fromTheEnd       message.Offset = -2 // the group starts at the end, which only the queue's replicas know
 )
 
-// unread is what a group has to read in a queue.
+// queueLag is a group's lag in a queue.
 type unread struct {
-	Offset message.Offset // where it goes on, or nothingCommitted
+	Offset message.Offset // next offset to consume, or nothingCommitted
 	Behind int64
-	Since  int64 // when the oldest record of that was stored, in ms; 0: it has read all
+	Since  int64 // store time of the oldest unconsumed record, in ms; 0: no lag
 }
 
-// unreadHere looks at a queue of which this node has a replica.
+// localLag computes the lag in a queue that has a local replica.
 func (b *Broker) unreadHere(shard image.ShardID, p queueProgress) (u unread, ok bool) {
 	store, ok := b.shards.store(shard)
 	if !ok {
@@ -28,7 +28,7 @@ func (b *Broker) unreadHere(shard image.ShardID, p queueProgress) (u unread, ok 
 	}
 	bounds, err := store.Bounds(p.Queue)
 	if err != nil {
-		return u, false // it was deleted meanwhile
+		return u, false // deleted in the meantime
 	}
 	if u.Offset = p.Offset; u.Offset == fromTheEnd {
 		if u.Offset = nothingCommitted; kafka.BeginsAt(int64(bounds.Start), int64(bounds.End), true) == int64(bounds.End) {
@@ -44,17 +44,18 @@ func (b *Broker) unreadHere(shard image.ShardID, p queueProgress) (u unread, ok 
 	return u, true
 }
 
-// queueProgress is how far a group is in a queue.
+// queueProgress is a group's position in a queue.
 type queueProgress struct {
 	Queue  message.Queue
 	Offset message.Offset
 }
 
-// groupProgress is how far a group is in every queue of the topics that it reads: those in which it has committed anything, and those to which its
-// members have subscribed. A consumer that never commits, since it fails at its first record, is behind, too.
+// groupProgress returns a group's position in every queue of the topics that it consumes: those with committed offsets
+// and those that its members subscribe to. A consumer that never commits, for example because it fails on its first
+// record, also has lag.
 func (b *Broker) groupProgress(img *image.Image, home *rocketcore.Store, group string) []queueProgress {
 	var all []queueProgress
-	known, read := map[message.Queue]bool{}, map[*image.Topic]bool{} // whether it begins at the end
+	known, read := map[message.Queue]bool{}, map[*image.Topic]bool{} // read: whether the group starts at the end
 	for _, p := range home.GroupOffsets(group) {
 		t, ok := img.TopicByID(image.UUID(p.Queue.Topic))
 		if !ok || int(p.Queue.Number) >= len(t.Queues) || p.Offset < 0 {

@@ -10,24 +10,24 @@ import (
 	"github.com/duolog/duolog/protocol/peer"
 )
 
-// In a cluster of more than three nodes a group's coordinator has no replica of some queues that the group reads. What is unread in those it
-// asks other nodes for, all queues of a node together.
+// In a cluster of more than three nodes, a group's coordinator may have no replica of some queues that the group
+// consumes. It requests their lag from other nodes, with one request per node.
 
-// unreadTimeout bounds that question. Rows of nodes that don't answer are left out of a scrape.
+// remoteLagTimeout limits these requests. A scrape omits the series of nodes that do not respond.
 const unreadTimeout = 2 * time.Second
 
-// mostFar bounds how many such queues, counted for each group, one scrape asks about.
+// maxRemoteQueues limits the remote group-queue pairs that one scrape requests.
 const mostFar = 100_000
 
-// farProgress is progress in a queue of which this node has no replica.
+// remoteProgress is a group's position in a queue without a local replica.
 type farProgress struct {
 	Shard image.ShardID
 	queueProgress
-	sum   int // of census.lags
+	sum   int // index in scrape.lags
 	topic string
 }
 
-// countFar adds what is unread in queues that only other nodes have.
+// countRemote adds the lag in queues that only other nodes host.
 func (c *census) countFar(most int) {
 	asked := map[image.NodeID][]farProgress{}
 	for _, p := range c.far {
@@ -56,7 +56,7 @@ func (c *census) countFar(most int) {
 	asking.Wait()
 }
 
-// liveReplica is a node that has a replica of a shard and works.
+// liveReplica returns an unfenced node that has a replica of a shard.
 func (c *census) liveReplica(shard *image.Shard) (image.NodeID, bool) {
 	for _, r := range shard.Replicas {
 		if n, ok := c.img.Node(r.Node); ok && !n.Fenced {
@@ -66,7 +66,8 @@ func (c *census) liveReplica(shard *image.Shard) (image.NodeID, bool) {
 	return image.NoNode, false
 }
 
-// askUnread asks a node what is unread in some queues. The answer has as many elements, nil for what it does not know, or none at all.
+// fetchLag requests the lag in some queues from a node. The result has one element per queue, nil for unknown queues,
+// or is empty on failure.
 func (b *Broker) askUnread(ctx context.Context, node image.NodeID, all []farProgress) (answers []*unread) {
 	if b.peers == nil {
 		return nil
@@ -77,12 +78,12 @@ func (b *Broker) askUnread(ctx context.Context, node image.NodeID, all []farProg
 	}
 	answer, err := b.peers.mesh.Call(ctx, int32(node), serviceUnread, true, body)
 	if err != nil || json.Unmarshal(answer, &answers) != nil || len(answers) != len(all) {
-		return nil // it is away, or of an older version
+		return nil // the node is down or runs a build before 0.1.0
 	}
 	return answers
 }
 
-// answerUnread serves other nodes.
+// handleLag serves fetchLag for other nodes.
 func (p *peers) answerUnread(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	var asked []farProgress
 	if err := json.Unmarshal(body, &asked); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// TestLagInAllQueues: of five nodes no one has a replica of every queue, and still the whole lag of a group is shown, once.
+// None of five nodes has a replica of every queue, but a group's total lag is still exported, exactly once.
 func TestLagInAllQueues(t *testing.T) {
 	nodes := openTogether(t, someNodes(t, 5))
 	topic := ensure(t, nodes[0], "orders", 5)
@@ -23,7 +23,7 @@ func TestLagInAllQueues(t *testing.T) {
 		t.Fatal(err, answers.Error())
 	}
 	var sums, parts []string
-	await(t, "a node shows the group", func() bool { // replicas hear of the last records a little later
+	await(t, "a node shows the group", func() bool { // followers receive the last records slightly later
 		sums, parts = nil, nil
 		for _, b := range nodes {
 			sums, parts = append(sums, rowsOf(b, "duolog_group_lag_records")...), append(parts, rowsOf(b, "kafka_consumergroup_lag")...)

@@ -14,24 +14,25 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// RocketMQ's Java clients up to 4.5.0 don't connect to the port that a route names, but as a rule to the one two below it, the "VIP
-// channel", where RocketMQ's brokers listen, too. So does a node, for each of its ports for RocketMQ's clients. Where that port belongs to
-// somebody else, as with three shards on one node, old clients are told another port, of which the one two below is ours.
+// By default, RocketMQ Java clients up to 4.5.0 connect not to the port in a route but to that port minus two, the "VIP
+// channel", on which RocketMQ brokers also listen. A node does the same for each RocketMQ port. If the lower port is
+// taken, as with three shards on one node, the node advertises a different port to old clients, whose lower port it
+// owns.
 
-// vipBelow is how far below the port that they are told old clients connect.
+// vipBelow is the distance between the advertised port and the port to which old clients connect.
 const vipBelow = 2
 
-// vipAttempts is how many free ports are looked at for one with a free one two below.
+// vipAttempts is how many free ports are tried in search of a free pair.
 const vipAttempts = 16
 
-// vip is what there is for old clients beside a port.
+// vip holds the VIP channel of a RocketMQ port.
 type vip struct {
-	told    int                  // the port that they are told; 0: there is none that would do
+	told    int                  // the port advertised to old clients; 0: no suitable port
 	sockets map[int]net.Listener // by port
 }
 
-// openVIPPorts gives every port for RocketMQ's clients that has none yet one for old clients. A port that nobody chose has none, and no
-// failure here keeps a node from serving. The caller holds mu.
+// openVIPPorts opens a VIP channel for every RocketMQ port that has none yet. Ephemeral ports get none, and a failure
+// does not keep the node from serving. The caller holds mu.
 func (b *Broker) openVIPPorts() {
 	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
 		if d.sockets == nil || d.vip != nil {
@@ -42,16 +43,16 @@ func (b *Broker) openVIPPorts() {
 		switch d.vip.told {
 		case d.port():
 		case 0:
-			b.log.Warn("RocketMQ's Java clients up to 4.5.0 need vipChannelEnabled=false here: the port two below is not free, and no other was found", at...)
+			b.log.Warn("no free VIP channel port; RocketMQ Java clients up to 4.5.0 need vipChannelEnabled=false", at...)
 		default:
 			b.unknown = true
-			b.log.Info("RocketMQ's Java clients up to 4.5.0 are told another port, because the one two below is not free", append(at, "told", d.vip.told)...)
+			b.log.Info("VIP channel port is in use; advertising another port to RocketMQ Java clients up to 4.5.0", append(at, "advertised_port", d.vip.told)...)
 		}
 	}
 }
 
-// bindVIP looks for a port of which the one two below can be had, too: the listener's own if possible, then the one two above, whose
-// lower one is the listener's own, and then any.
+// bindVIP finds a port whose VIP port is also available. It tries the listener's own port, then the port two above
+// (whose VIP port is the listener's own), then any free port.
 func (b *Broker) bindVIP(d *boundListener) *vip {
 	for _, told := range [...]int{d.port(), d.port() + vipBelow} {
 		if v := b.bindTold(d, told); v != nil {
@@ -64,7 +65,7 @@ func (b *Broker) bindVIP(d *boundListener) *vip {
 			break
 		}
 		told := portOf(any)
-		_ = any.Close() // nobody has used it
+		_ = any.Close() // never used
 		if v := b.bindTold(d, told); v != nil {
 			return v
 		}
@@ -72,7 +73,8 @@ func (b *Broker) bindVIP(d *boundListener) *vip {
 	return &vip{}
 }
 
-// bindTold binds a port that old clients could be told, and the one two below, where they are not the listener's own; nil if one is taken.
+// bindVIPPair binds a port to advertise and its VIP port, except for the listener's own port. It returns nil if either
+// is in use.
 func (b *Broker) bindTold(d *boundListener, told int) *vip {
 	v := &vip{told: told, sockets: map[int]net.Listener{}}
 	for _, port := range [...]int{told - vipBelow, told} {
@@ -98,12 +100,12 @@ func (b *Broker) bindTold(d *boundListener, told int) *vip {
 
 func (v *vip) close() {
 	for _, socket := range v.sockets {
-		_ = socket.Close() // nobody waits for anything by it: connections that were accepted go on
+		_ = socket.Close() // connections already accepted stay open
 	}
 }
 
-// giveUpPort closes a port for old clients, because a listener of its own needs it. It returns false if the port is not one of those.
-// Old clients are told another one from now on.
+// releaseVIPPort closes a VIP channel port because a regular listener needs it. It returns false if the port is not a
+// VIP channel port. Old clients are then advertised another port.
 func (b *Broker) giveUpPort(port int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -117,27 +119,29 @@ func (b *Broker) giveUpPort(port int) bool {
 			b.givenUp = map[int]bool{}
 		}
 		b.givenUp[port] = true
-		b.log.Info("a port for RocketMQ's Java clients up to 4.5.0 is given up: another listener needs it", "listener", d.Name, "port", port)
+		b.log.Info("released VIP channel port (RocketMQ Java clients up to 4.5.0) because another listener needs it", "listener", d.Name, "port", port)
 		return true
 	}
 	return false
 }
 
-// GiveUpPort is giveUpPort for another node of this machine. When it returns, old clients are told another port, if there is one.
+// GiveUpPort releases a VIP channel port for another node on this machine. When it returns, a replacement port is
+// advertised, if one is available.
 func (b *Broker) GiveUpPort(ctx context.Context, port int) bool {
 	if !b.giveUpPort(port) {
 		return false
 	}
 	if err := b.openShardListeners(ctx); err != nil {
-		b.log.Warn("the ports for old clients are not known yet", "err", err)
+		b.log.Warn("failed to register VIP channel ports", "err", err)
 	}
 	return true
 }
 
-// portPatience is how long a listener waits for a port that a node of this machine has for old clients.
+// portReleaseTimeout is how long a listener waits for a node on this machine to release a VIP channel port.
 const portPatience = 2 * time.Second
 
-// listen binds a listener's socket. A port that is taken is asked for: a node that has it for old clients alone gives it up.
+// listen binds a listener's socket. If the port is in use, it requests its release, which succeeds if a node uses it
+// only as a VIP channel.
 func (b *Broker) listen(host string, port int) (net.Listener, error) {
 	address := net.JoinHostPort(host, strconv.Itoa(port))
 	socket, err := b.opts.Network.Listen(address)
@@ -163,7 +167,8 @@ func (b *Broker) listen(host string, port int) (net.Listener, error) {
 	}
 }
 
-// askForPort asks whoever listens at a port of this machine to give it up, and returns false if that is no node, or needs it itself.
+// requestPort requests the release of a local port from the process that listens on it. It returns false if that
+// process is not a node, or needs the port.
 func (b *Broker) askForPort(ctx context.Context, host string, port int) bool {
 	if isWildcard(host) {
 		host = "127.0.0.1"
@@ -172,12 +177,12 @@ func (b *Broker) askForPort(ctx context.Context, host string, port int) bool {
 	if err != nil {
 		return false
 	}
-	defer func() { _ = c.Close() }() // it was only asked
+	defer func() { _ = c.Close() }() // nothing is pending on the connection
 	_, err = c.Ask(ctx, remoting.NewRequest(remoting.GiveUpPort))
 	return err == nil
 }
 
-// addVIP appends the ports that old clients are told where those are not the listeners' own. The caller holds mu.
+// addVIP appends the ports advertised to old clients, where they differ from the listeners' own. The caller holds mu.
 func (b *Broker) addVIP(all []image.Listener) []image.Listener {
 	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
 		if d.vip == nil || d.vip.told == 0 || d.vip.told == d.port() {
@@ -194,7 +199,7 @@ func (b *Broker) addVIP(all []image.Listener) []image.Listener {
 	return all
 }
 
-// VIPAddresses are where RocketMQ's Java clients up to 4.5.0 connect, and what they are told, by the names of Addresses.
+// VIPAddresses returns the bound and advertised addresses for RocketMQ Java clients up to 4.5.0, by listener name.
 func (b *Broker) VIPAddresses() map[string]Address {
 	told := map[string]image.Listener{}
 	for _, l := range b.registered(b.now()) {
@@ -219,7 +224,7 @@ func (b *Broker) VIPAddresses() map[string]Address {
 	return all
 }
 
-// boundHost is a listener's host as its socket names it.
+// boundHost returns the host of a listener's socket address.
 func boundHost(d *boundListener) string {
 	host, _, err := net.SplitHostPort(d.socket.Addr().String())
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// somePorts is a network on which some ports are taken. Any free one is the next from 40002 on.
+// somePorts is a network on which some ports are in use. Free ports are assigned from 40002 upward.
 type somePorts struct {
 	taken map[int]bool
 	next  int
@@ -53,7 +53,7 @@ func (l *boundPort) Addr() net.Addr            { return &net.TCPAddr{Port: l.por
 func (l *boundPort) Close() error              { delete(l.ports.taken, l.port); return nil }
 func (l *boundPort) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 
-// TestPortsForOldClients: what Java clients up to 4.5.0 are told has a port two below it that is the same listener's.
+// The port advertised to Java clients up to 4.5.0 has a VIP port that belongs to the same listener.
 func TestPortsForOldClients(t *testing.T) {
 	tests := []struct {
 		port  int
@@ -62,7 +62,7 @@ func TestPortsForOldClients(t *testing.T) {
 		bound []int
 	}{
 		{10911, nil, 10911, []int{10909}},
-		{10913, []int{10911, 10912}, 10915, []int{10915}}, // the third shard's
+		{10913, []int{10911, 10912}, 10915, []int{10915}}, // the third shard's port
 		{10913, []int{10911, 10915}, 40002, []int{40000, 40002}},
 		{10913, []int{10911, 10915, 40000}, 40003, []int{40001, 40003}},
 		{3, nil, 3, []int{1}},
@@ -95,7 +95,7 @@ func TestPortsForOldClients(t *testing.T) {
 	}
 }
 
-// onPort is a node whose RocketMQ listener has a port that somebody chose.
+// onPort returns a node whose RocketMQ listener has an explicit port.
 func onPort(t *testing.T, port int, log *logtext.Text) *Broker {
 	t.Helper()
 	o := testOptions(vfs.NewMemory())
@@ -105,14 +105,15 @@ func onPort(t *testing.T, port int, log *logtext.Text) *Broker {
 	return open(t, o)
 }
 
-// oldClient asks, as RocketMQ's client 4.3.1, where a node's brokers are, and wants each to answer at both ports that such a client uses.
+// oldClient looks up a node's brokers as RocketMQ client 4.3.1, and checks that each responds on both the advertised
+// and the VIP port.
 func oldClient(t *testing.T, b *Broker) (told map[string]int) {
 	t.Helper()
 	ask := func(address string, code remoting.RequestCode) []byte {
 		t.Helper()
 		c, err := client.Dial(patience(t), address)
 		must.OK(t, err)
-		defer func() { _ = c.Close() }() // it was only asked
+		defer func() { _ = c.Close() }() // nothing is pending on the connection
 		r := remoting.NewRequest(code)
 		r.Version = 275
 		answer, err := c.Ask(patience(t), r)
@@ -144,7 +145,7 @@ func oldClient(t *testing.T, b *Broker) (told map[string]int) {
 	return told
 }
 
-// TestOldClientsFindEachBroker: on a node with three, the port two below the third's is the first's.
+// On a node with three shards, the third shard's VIP port is the first shard's port.
 func TestOldClientsFindEachBroker(t *testing.T) {
 	port := freePort(t)
 	told := oldClient(t, onPort(t, port, &logtext.Text{}))
@@ -153,7 +154,7 @@ func TestOldClientsFindEachBroker(t *testing.T) {
 	}
 }
 
-// freePort has some free ones on both sides.
+// freePort returns a port with several free ports on both sides.
 func freePort(t *testing.T) int {
 	t.Helper()
 	addresses, err := loopback.FreeAddresses(24)
@@ -163,7 +164,8 @@ func freePort(t *testing.T) int {
 	return port
 }
 
-// TestAPortForOldClientsIsInNobodysWay: a program that has it keeps it, and a node that comes later gets its own.
+// A VIP port never displaces another listener: a program that holds the port keeps it, and a node that starts later
+// gets it.
 func TestAPortForOldClientsIsInNobodysWay(t *testing.T) {
 	port := freePort(t)
 	other, err := wire.Listen(net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), remoting.ListenerOptions(wire.Options{Name: "OTHER"}))

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// votersField are the nodes that found a cluster, as Kafka's controller.quorum.voters has them.
+// votersField holds a cluster's initial voters, in the format of Kafka's controller.quorum.voters.
 type votersField struct{}
 
 func (votersField) kind() controller.ConfigType { return controller.TypeList }
@@ -40,28 +40,28 @@ func (votersField) set(o *Options, text string) error {
 	return nil
 }
 
-// validateVoters says what is wrong with the nodes that are to found a cluster.
+// validateVoters validates the initial voters.
 func (o *Options) validateVoters() error {
 	n := len(o.Voters)
 	if n == 0 {
 		return nil
 	}
 	if n != 1 && n != 3 && n != 5 {
-		return fmt.Errorf("controller.quorum.voters names %d nodes, it must be 1, 3 or 5", n)
+		return fmt.Errorf("controller.quorum.voters lists %d nodes, but must list 1, 3 or 5", n)
 	}
 	for i, v := range o.Voters {
 		if slices.ContainsFunc(o.Voters[:i], func(other Voter) bool { return other.NodeID == v.NodeID || other.Address == v.Address }) {
-			return fmt.Errorf("controller.quorum.voters has node %d or its address twice", v.NodeID)
+			return fmt.Errorf("controller.quorum.voters lists node %d or its address twice", v.NodeID)
 		}
 	}
 	alone := n == 1 && o.Voters[0].NodeID == o.NodeID
 	if !alone && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller }) {
-		return fmt.Errorf("controller.quorum.voters names other nodes, and no listener speaks %s, by which nodes reach each other (listeners)", Controller)
+		return fmt.Errorf("controller.quorum.voters lists other nodes, but listeners has no %s listener for connections between nodes", Controller)
 	}
 	return nil
 }
 
-// rolesField is what the node takes part in, as Kafka's process.roles has it.
+// rolesField holds the node's roles, in the format of Kafka's process.roles.
 type rolesField struct{}
 
 func (rolesField) kind() controller.ConfigType { return controller.TypeList }
@@ -76,29 +76,28 @@ func (rolesField) set(o *Options, text string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q is not allowed, allowed is broker, controller, or both", text)
+	return fmt.Errorf("%q is not allowed; allowed values: broker, controller, or both", text)
 }
 
-// validateRole says what does not go together with the node's role.
+// validateRole rejects settings that conflict with the node's role.
 func (o *Options) validateRole() error {
 	votes := slices.ContainsFunc(o.Voters, func(v Voter) bool { return v.NodeID == o.NodeID })
 	switch o.Role {
 	case image.BrokerRole:
 		if votes {
-			return fmt.Errorf("process.roles is broker, and controller.quorum.voters names this node, %d: a broker does not vote", o.NodeID)
+			return fmt.Errorf("process.roles is broker, but controller.quorum.voters lists this node (%d): a broker cannot vote", o.NodeID)
 		}
 		if len(o.Voters)+len(o.Bootstrap) == 0 {
-			return errors.New("process.roles is broker, and controller.quorum.voters names no controllers that it could follow")
+			return errors.New("process.roles is broker, but controller.quorum.voters lists no controllers")
 		}
 	case image.ControllerRole:
 		for _, l := range o.Listeners {
 			if l.Protocol != Controller && l.Protocol != HTTP {
-				return fmt.Errorf("process.roles is controller, and the listener %s is for clients, whom a controller does not serve: "+
-					"leave %s and %s (listeners)", l.Name, Controller, HTTP)
+				return fmt.Errorf("process.roles is controller, but listener %s is a client listener: keep only %s and %s in listeners", l.Name, Controller, HTTP)
 			}
 		}
 		if !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller }) {
-			return fmt.Errorf("process.roles is controller, and no listener speaks %s, by which brokers reach it (listeners)", Controller)
+			return fmt.Errorf("process.roles is controller, but listeners has no %s listener for brokers to connect to", Controller)
 		}
 	}
 	return nil

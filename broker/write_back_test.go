@@ -15,8 +15,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// TestConfigsCanBeWrittenBack: tools read all configs of something, change one, and write all of them. Whatever is described is taken as
-// it is, by both requests that change configs, and changes nothing.
+// Tools read all configs of a resource, change one, and write them all back. Both alter requests accept every described
+// value unchanged, without effect.
 func TestConfigsCanBeWrittenBack(t *testing.T) {
 	for name, change := range map[string]func(o *Options){
 		"defaults": func(*Options) {},
@@ -31,7 +31,7 @@ func TestConfigsCanBeWrittenBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := testOptions(vfs.NewMemory())
-			o.ShardsPerNode = 2 // so that one of RocketMQ's brokers can be told something else than the other
+			o.ShardsPerNode = 2 // so that two RocketMQ brokers can have different configs
 			change(&o)
 			b := open(t, o)
 			client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses()[0].Bound))
@@ -64,7 +64,7 @@ func TestConfigsCanBeWrittenBack(t *testing.T) {
 	}
 }
 
-// described is what has configs.
+// configResource is a resource that has configs.
 type described struct {
 	kind kmsg.ConfigResourceType
 	name string
@@ -90,7 +90,7 @@ func (w writer) describe(of described) map[string]*string {
 	return all
 }
 
-// change writes by IncrementalAlterConfigs. It returns what is wrong.
+// change writes with IncrementalAlterConfigs and returns the error text.
 func (w writer) change(of described, values map[string]*string) string {
 	w.t.Helper()
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name}
@@ -104,7 +104,7 @@ func (w writer) change(of described, values map[string]*string) string {
 	return wrong(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }
 
-// replace writes by AlterConfigs.
+// replace writes with AlterConfigs.
 func (w writer) replace(of described, values map[string]*string) string {
 	w.t.Helper()
 	r := kmsg.AlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name}

@@ -17,11 +17,11 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// TestMessagesOfWrongClocksOutliveAnUpgrade opens a data directory of the first release. Clients whose clocks were wrong, and some that
-// give no times, had just written to it; that release dropped such messages with its next look at the retention.
+// The test opens a data directory written by build e718a58. Clients with wrong clocks or without timestamps had just
+// written to it; that build dropped such messages at its next retention check.
 func TestMessagesOfWrongClocksOutliveAnUpgrade(t *testing.T) {
 	const written = 1797853539064
-	var clock atomic.Int64 // between the machine's and the node's
+	var clock atomic.Int64 // offset of the node's clock from the machine's
 	set := func(since time.Duration) { clock.Store(int64(time.Until(time.UnixMilli(written).Add(since)))) }
 	set(time.Minute)
 	o := testOptions(unpacked(t, "testdata/wrong-clocks.tar.gz"))
@@ -47,7 +47,8 @@ func TestMessagesOfWrongClocksOutliveAnUpgrade(t *testing.T) {
 	}
 }
 
-// kept runs retention and reads what the first queue of a topic holds then, once it ever had so many records.
+// kept waits until the first queue of a topic has received had records, runs retention, and returns the remaining
+// records.
 func kept(t *testing.T, b *Broker, name string, had int) (values []string) {
 	t.Helper()
 	topic, ok := node{b}.Image().Topic(name)
@@ -83,7 +84,7 @@ func kept(t *testing.T, b *Broker, name string, had int) (values []string) {
 	return values
 }
 
-// unpacked is a data directory from an archive, in memory.
+// unpacked extracts an archived data directory into memory.
 func unpacked(t *testing.T, archive string) vfs.FS {
 	t.Helper()
 	f, err := os.Open(archive)
