@@ -6,16 +6,16 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Copy makes a copy of the metadata log, for a backup.
+// Copy creates a copy of the metadata log for a backup.
 func (n *Node) Copy(ctx context.Context) (*raftlog.Copy, error) { return n.log.Copy(ctx) }
 
-// ReadCopy reads a file of such a copy.
+// ReadCopy reads a file of a copy.
 func (n *Node) ReadCopy(id, file string, off int64, buf []byte) (int, error) {
 	return n.log.ReadCopy(id, file, off, buf)
 }
 
-// SuspectCopy reports a file of such a copy that seems corrupt.
+// SuspectCopy reports a file of a copy that appears corrupt.
 func (n *Node) SuspectCopy(id, file string) error { return n.log.SuspectCopy(id, file) }
 
-// EndCopy gives it up.
+// EndCopy releases a copy.
 func (n *Node) EndCopy(id string) { n.log.EndCopy(id) }

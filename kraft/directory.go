@@ -14,14 +14,14 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Folders of a data directory: of the metadata log, and of the shards' logs, which the broker opens.
+// Subdirectories of a data directory: the metadata log, and the shard logs, which the broker opens.
 const (
 	MetadataDir = "metadata"
 	ShardsDir   = "shards"
 )
 
-// openDirectory reads the identity of a data directory and compares it with what the configuration says; a directory
-// without one gets one. Nothing is written to a directory that is refused.
+// openDirectory reads the identity of a data directory and checks it against the configuration, or creates one if there
+// is none. Nothing is written to a rejected directory.
 func openDirectory(cfg *Config) (Identity, error) {
 	id, found, err := readIdentity(cfg.FS, cfg.Dir)
 	if err != nil {
@@ -36,7 +36,7 @@ func openDirectory(cfg *Config) (Identity, error) {
 		return id, err
 	}
 	if _, err := cfg.FS.Size(path.Join(cfg.Dir, BackupFile)); err == nil {
-		return id, refuse(ErrBackup, "%s is a backup; make a data directory of it: duolog restore %s --data-dir DIR", cfg.Dir, cfg.Dir)
+		return id, refuse(ErrBackup, "%s is a backup, not a data directory; restore it with duolog restore %s --data-dir DIR", cfg.Dir, cfg.Dir)
 	}
 	if !found {
 		if hasLog || hasShards {
@@ -45,27 +45,27 @@ func openDirectory(cfg *Config) (Identity, error) {
 		}
 		return makeDirectory(cfg)
 	}
-	if id.ClusterID == "" && (cfg.NodeID != id.NodeID || cfg.alone()) { // it has waited for a cluster, and nobody knows it
+	if id.ClusterID == "" && (cfg.NodeID != id.NodeID || cfg.alone()) { // the node never joined a cluster, so the directory can be reused
 		return makeDirectory(cfg)
 	}
 	if cfg.NodeID != id.NodeID {
-		return id, refuse(ErrOtherNode, "%s is the data directory of node %d, the configuration says %d (node.id)",
+		return id, refuse(ErrOtherNode, "%s is the data directory of node %d, but node.id is %d",
 			cfg.Dir, id.NodeID, cfg.NodeID)
 	}
 	switch {
-	case id.ClusterID == "": // it waits for its cluster to be founded
+	case id.ClusterID == "": // still waiting for its cluster to bootstrap
 	case cfg.ClusterID != "" && cfg.ClusterID != id.ClusterID:
-		return id, refuse(ErrOtherCluster, "%s is a data directory of cluster %q, the configuration says %q (cluster.id)",
+		return id, refuse(ErrOtherCluster, "%s is a data directory of cluster %q, but cluster.id is %q",
 			cfg.Dir, id.ClusterID, cfg.ClusterID)
 	case id.registered() && !hasLog:
-		return id, refuse(ErrMetadataMissing, "%s has no %s folder any more, although node %d was started from it before",
+		return id, refuse(ErrMetadataMissing, "%s has no %s directory, although node %d has run from it before",
 			cfg.Dir, MetadataDir, id.NodeID)
 	}
 	return id, nil
 }
 
-// makeDirectory gives a new data directory its identity; where several nodes found a cluster, its cluster stays open. The name
-// of the directory itself is made durable as well.
+// makeDirectory creates the identity of a new data directory and syncs the directory's entry. If several nodes
+// bootstrap the cluster, the cluster id stays empty for now.
 func makeDirectory(cfg *Config) (Identity, error) {
 	id := Identity{NodeID: cfg.NodeID}
 	var err error
@@ -83,16 +83,16 @@ func makeDirectory(cfg *Config) (Identity, error) {
 		}
 	}
 	if err := cfg.FS.MkdirAll(cfg.Dir); err != nil {
-		return id, fmt.Errorf("making data directory %s: %w", cfg.Dir, err)
+		return id, fmt.Errorf("creating data directory %s: %w", cfg.Dir, err)
 	}
 	if err := syncParents(cfg.FS, cfg.Dir); err != nil {
-		return id, fmt.Errorf("making data directory %s: %w", cfg.Dir, err)
+		return id, fmt.Errorf("creating data directory %s: %w", cfg.Dir, err)
 	}
 	return id, writeIdentity(cfg.FS, cfg.Dir, id)
 }
 
-// syncParents makes the names on the way to a directory durable: whoever made it may have made its parents too. A parent
-// that may not be read was not made by this user.
+// syncParents syncs every ancestor of a directory, because they may have been created with it. An unreadable ancestor
+// was not created by this user.
 func syncParents(files vfs.FS, dir string) error {
 	for dir = path.Clean(dir); dir != "." && dir != "/"; {
 		dir = path.Dir(dir)
@@ -107,40 +107,40 @@ func syncParents(files vfs.FS, dir string) error {
 	return nil
 }
 
-// checkDirectory compares the identity with the image that the metadata log of the same directory gave. It finds out
-// directories that were put together from several, and a copy of which another copy has been started since.
+// checkDirectory compares the identity with the image from the same directory's metadata log. It detects a directory
+// assembled from several others, and a copy whose twin has been started since.
 func checkDirectory(dir string, id Identity, img *image.Image) error {
 	if img.ClusterID() != id.ClusterID {
-		return refuse(ErrCopiedDirectory, "%s says cluster %q in %s, its metadata log says %q",
+		return refuse(ErrCopiedDirectory, "%s has cluster id %q in %s, but %q in its metadata log",
 			dir, id.ClusterID, IdentityFile, img.ClusterID())
 	}
 	node, ok := img.Node(id.NodeID)
 	switch {
 	case !ok && id.Previous != image.UUID{}:
-		return refuse(ErrCopiedDirectory, "%s has registered node %d before, its metadata log knows no such node", dir, id.NodeID)
+		return refuse(ErrCopiedDirectory, "%s has registered node %d before, but the node is missing from its metadata log", dir, id.NodeID)
 	case !ok:
 		return nil
 	case node.Directory != id.Directory:
-		return refuse(ErrCopiedDirectory, "%s has directory id %s, node %d is registered with %s",
+		return refuse(ErrCopiedDirectory, "%s has directory id %s, but node %d is registered with %s",
 			dir, image.FormatUUID(id.Directory), id.NodeID, image.FormatUUID(node.Directory))
 	case node.Incarnation != id.Incarnation && node.Incarnation != id.Previous:
-		return refuse(ErrCopiedDirectory, "%s: node %d was started since from another copy of this directory", dir, id.NodeID)
+		return refuse(ErrCopiedDirectory, "%s: node %d has since been started from another copy of this directory", dir, id.NodeID)
 	}
 	return nil
 }
 
-// metadataUID is the identity of a cluster's metadata log: the same on all its voters, another in every cluster.
+// metadataUID returns the id of a cluster's metadata log: the same on all its voters, and unique per cluster.
 func metadataUID(clusterID string) raftlog.UID {
 	sum := sha256.Sum256([]byte("metadata log of cluster " + clusterID))
 	return raftlog.UID(sum[:16])
 }
 
-// newID makes a random id: a UUID of version 4 whose text does not start with "-", which command lines would take for a
-// flag (org.apache.kafka.common.Uuid.randomUuid).
+// newID generates a version 4 UUID whose text does not start with "-", which command lines would parse as a flag
+// (org.apache.kafka.common.Uuid.randomUuid).
 func newID(random io.Reader) (id image.UUID, err error) {
 	for {
 		if _, err := io.ReadFull(random, id[:]); err != nil {
-			return id, fmt.Errorf("making an id: %w", err)
+			return id, fmt.Errorf("generating an id: %w", err)
 		}
 		id[6] = id[6]&0x0f | 0x40
 		id[8] = id[8]&0x3f | 0x80
@@ -150,7 +150,7 @@ func newID(random io.Reader) (id image.UUID, err error) {
 	}
 }
 
-// exists says whether a directory has anything in it.
+// exists reports whether a directory exists and is not empty.
 func exists(files vfs.FS, dir string) (bool, error) {
 	names, err := files.List(dir)
 	if errors.Is(err, vfs.ErrNotExist) {

@@ -33,7 +33,7 @@ func TestFoundersAmongThoseFound(t *testing.T) {
 	}
 }
 
-// discoverAll finds the nodes that are plugged in. A cluster is founded by all of them.
+// discoverAll discovers the connected nodes. Bootstrap requires all of ids.
 func (c *cluster) discoverAll(ids ...image.NodeID) func(context.Context) (Discovery, error) {
 	return func(context.Context) (d Discovery, err error) {
 		c.mu.Lock()
@@ -49,7 +49,7 @@ func (c *cluster) discoverAll(ids ...image.NodeID) func(context.Context) (Discov
 	}
 }
 
-// started opens a node and shows it to the others.
+// started opens, registers and unfences a node.
 func started(ctx context.Context, cfg Config) (*Node, error) {
 	n, err := Open(ctx, cfg)
 	if err != nil {
@@ -58,8 +58,8 @@ func started(ctx context.Context, cfg Config) (*Node, error) {
 	return n, errors.Join(n.Register(ctx, address), n.Show(ctx))
 }
 
-// TestOneClusterWhateverHappens: nodes that know only each other's addresses start, crash, and lose what was not synced or a whole disk, at any moment of the
-// founding, and in the end all of them are one cluster.
+// Nodes that know only each other's addresses start, crash, and lose unsynced data or a whole disk at any point of the
+// bootstrap. They must end up as one cluster.
 func TestOneClusterWhateverHappens(t *testing.T) {
 	for seed := range uint64(40) {
 		bubble.Test(t, func(t *testing.T) {
@@ -68,7 +68,7 @@ func TestOneClusterWhateverHappens(t *testing.T) {
 			c := newCluster()
 			defer c.stop(t)
 			c.adapt = func(cfg *Config) { cfg.Voters, cfg.Discover = nil, c.discoverAll(ids...) }
-			loser := image.NodeID(0) // it gets a new disk each time; with two nodes, of which one votes, that could be all there is
+			loser := image.NodeID(0) // this node gets a new disk each time; with two nodes and one voter, that could erase the whole cluster
 			if len(ids) > 2 {
 				loser = ids[random.IntN(len(ids))]
 			}
@@ -86,7 +86,7 @@ func TestOneClusterWhateverHappens(t *testing.T) {
 				living.Go(func() {
 					for _, life := range lives {
 						ctx, cancel := context.WithTimeout(t.Context(), life)
-						n, _ := started(ctx, cfg) // it may live too short a time
+						n, _ := started(ctx, cfg) // it may be killed before it starts
 						<-ctx.Done()
 						cancel()
 						cfg.Network.(*end).pull()
@@ -120,7 +120,7 @@ func TestOneClusterWhateverHappens(t *testing.T) {
 	}
 }
 
-// TestADirectoryThatWaitsIsAnybodys: who was given a wrong id, or found that it is alone, can start again with the same directory.
+// A directory that never joined a cluster can be reused with another node id, or as a single node.
 func TestADirectoryThatWaitsIsAnybodys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()

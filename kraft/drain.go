@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-// Change carries out an operator's request. Any node can do so.
+// Change executes an operator's placement request. It can be called on any node.
 func (n *Node) Change(ctx context.Context, r placement.Request) error {
 	if err := n.Barrier(ctx); err != nil {
 		return err

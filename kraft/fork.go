@@ -11,19 +11,20 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// A data directory may have a metadata log that is not the others': they have gone on from an older state than this one, as after a
-// restore from copies that were made one after another. Its replica then follows no leader. While it starts, the node asks that leader for
-// another replica id, which only a leader with a majority can give, and takes its log from the others. What it has of the shards stays.
+// A node's metadata log can diverge from the quorum's if the other nodes continued from an older state, as after a
+// restore from copies made at different times. Its replica then follows no leader. At startup the node requests a new
+// replica id, which only a leader with a majority can grant, and replicates the log from the others. Its shard data is
+// kept.
 
-// errForked says that the metadata log here is not that of the quorum's leader.
-var errForked = errors.New("the metadata log is not that of the quorum's leader")
+// errForked means that the local metadata log has diverged from the quorum leader's.
+var errForked = errors.New("the metadata log has diverged from the quorum leader's")
 
 const (
-	forkInterval = 200 * time.Millisecond // between two looks
-	forkPatience = 5 * time.Second        // of a node that runs: another leader may be elected
+	forkInterval = 200 * time.Millisecond // interval between checks
+	forkPatience = 5 * time.Second        // for a running node, because another leader may be elected
 )
 
-// unlessForked runs f with a context that ends when the log turns out not to be the others'.
+// unlessForked runs f with a context that is cancelled if the log turns out to have diverged.
 func (n *Node) unlessForked(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -45,17 +46,17 @@ func (n *Node) unlessForked(ctx context.Context, f func(context.Context) error) 
 	return err
 }
 
-// rejoin has the quorum's leader give this directory another replica of the metadata log, which is empty. The old one goes when the log
-// is opened again.
+// rejoin requests a new, empty replica of the metadata log from the quorum leader. The old replica is deleted when the
+// log is reopened.
 func (n *Node) rejoin(ctx context.Context) error {
 	fork := n.log.Fork()
 	if fork == nil {
-		return nil // there is another leader
+		return nil // the leader has changed
 	}
 	id := n.Identity()
 	replica, err := n.askAdmission(ctx, n.home(fork.Leader), id.MetadataReplica)
 	if err != nil {
-		n.cfg.Logger.Warn("this node's metadata log is not the others', and can't be replaced yet", "why", fork.String(), "err", err)
+		n.cfg.Logger.Warn("metadata log has diverged and cannot be replaced yet", "why", fork.String(), "err", err)
 		select {
 		case <-time.After(introduceInterval):
 			return nil
@@ -63,10 +64,10 @@ func (n *Node) rejoin(ctx context.Context) error {
 			return fmt.Errorf("%w: %v: %w", errForked, fork, err)
 		}
 	}
-	n.cfg.Logger.Error("this node's metadata log is given up, because the others have gone on without it; it gets a copy of theirs",
+	n.cfg.Logger.Error("discarding diverged metadata log because the other nodes continued without it; replicating theirs",
 		"why", fork.String(), "entries", fork.Entries())
 	id.MetadataReplica = replica
-	id.Incarnation, id.Previous = [16]byte{}, [16]byte{} // the others have forgotten its registration
+	id.Incarnation, id.Previous = [16]byte{}, [16]byte{} // the other nodes have no record of its registration
 	if err := writeIdentity(n.cfg.FS, n.cfg.Dir, id); err != nil {
 		return err
 	}
@@ -77,8 +78,8 @@ func (n *Node) rejoin(ctx context.Context) error {
 	return n.openLog(ctx)
 }
 
-// replaceLost gives a directory another replica id, if this node leads the quorum with a majority. It is not passed on: who asks has found
-// that its log is not this node's.
+// replaceLost assigns a new replica id to a directory if this node leads the quorum with a majority. The request is not
+// forwarded, because the requester diverged from this node's log specifically.
 func (n *Node) replaceLost(ctx context.Context, cmd *controller.AdmitNode) (*controller.AdmitNodeResult, error) {
 	kind, version, data := controller.EncodeCommand(cmd)
 	if err := controller.Allowed(n.Image(), kind, version); err != nil {
@@ -94,8 +95,8 @@ func (n *Node) replaceLost(ctx context.Context, cmd *controller.AdmitNode) (*con
 	return result.(*controller.AdmitNodeResult), nil
 }
 
-// Forked returns why a node that runs can't go on: its metadata log is not that of the quorum's leader, and has not been for a while. The
-// next start mends that. It returns nil when ctx ends before.
+// Forked blocks until the metadata log has diverged from the quorum leader's for forkGracePeriod, and returns an error:
+// the node cannot continue, and a restart repairs it. It returns nil when ctx is done.
 func (n *Node) Forked(ctx context.Context) error {
 	var since time.Time
 	for range ticks.Every(ctx, forkInterval) {
@@ -106,7 +107,7 @@ func (n *Node) Forked(ctx context.Context) error {
 		case since.IsZero():
 			since = time.Now()
 		case time.Since(since) > forkPatience:
-			return fmt.Errorf("%w: %v; start the node again, and it takes the others' log", errForked, fork)
+			return fmt.Errorf("%w: %v; restart the node to replicate the leader's log", errForked, fork)
 		}
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// TestCopiesOfDifferentMoments: directories that were copied one after another come back as one quorum, which can lose any node. The
-// replica with the youngest copy takes the log of the majority that went on without it.
+// Directories copied at different times form one quorum that tolerates the loss of any node. The replica with the
+// latest copy adopts the log of the majority that continued without it.
 func TestCopiesOfDifferentMoments(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
@@ -23,7 +23,7 @@ func TestCopiesOfDifferentMoments(t *testing.T) {
 		for _, id := range all {
 			leader, _ := c.leader(t)
 			must.OK(t, create(t.Context(), leader, fmt.Sprint("before-copy-", id), 1))
-			<-time.After(time.Second) // of the bubble's time
+			<-time.After(time.Second) // virtual time
 			copies[id] = c.disks[id].Copy(vfs.DropUnsynced)
 		}
 		for _, id := range all {

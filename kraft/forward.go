@@ -15,14 +15,15 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// A command that is proposed at a node which does not lead the quorum goes to the one that does, with a mark. The leader
-// puts both into the log and answers when the command is applied there; the result comes out of the proposer's own machine,
-// which knows it by the mark. So results need no form on the wire, and the proposer's image has the change when it gets one.
+// A command proposed on a node that does not lead the quorum is forwarded to the leader with a mark, a unique proposal
+// id. The leader appends both to the log and responds once it has applied the command. The result comes from the
+// proposer's own state machine, which recognizes the mark. Results therefore need no wire format, and the proposer's
+// image includes the change when the result arrives.
 
-// markBytes is the length of a mark: a number of the process and one of the proposal.
+// markBytes is the length of a mark: a process id and a proposal counter.
 const markBytes = 16
 
-// What one node asks another of its cluster; the first byte of a request.
+// Request types between the nodes of a cluster: the first byte of a request.
 const (
 	askPropose = 1
 	askBeat    = 2
@@ -31,17 +32,17 @@ const (
 	askUsage   = 5
 )
 
-// How the leader answers a proposal; the first byte of an answer.
+// The leader's status for a proposal: the first byte of a response.
 const (
 	proposalApplied   = 0
 	proposalNotStored = 1
 	proposalUnknown   = 2
 )
 
-// answer serves the other nodes of the cluster.
+// handleRequest serves requests from the other nodes of the cluster.
 func (n *Node) answer(ctx context.Context, body []byte) ([]byte, error) {
 	if len(body) == 0 {
-		return nil, errors.New("the request is empty")
+		return nil, errors.New("empty request")
 	}
 	switch body[0] {
 	case askPropose:
@@ -56,19 +57,19 @@ func (n *Node) answer(ctx context.Context, body []byte) ([]byte, error) {
 	case askUsage:
 		return json.Marshal(n.ownUsage())
 	default:
-		return nil, fmt.Errorf("request %d is unknown to this version", body[0])
+		return nil, fmt.Errorf("unknown request type %d", body[0])
 	}
 }
 
-// errNotStored says that a forwarded command was certainly not stored: it can be proposed again.
+// errNotStored means that a forwarded command was definitely not stored, so it can be proposed again.
 var errNotStored = errors.New("the command was not stored")
 
 const (
 	forwardTimeout = 5 * time.Second
-	forwardPause   = 50 * time.Millisecond // until the next try at the same leader
+	forwardPause   = 50 * time.Millisecond // delay before a retry at the same leader
 )
 
-// forward has the quorum's leader propose a command, and waits for the result here.
+// forward sends a command to the quorum leader and waits for the result from the local state machine.
 func (n *Node) forward(ctx context.Context, leader image.NodeID, kind, version uint8, data []byte) (any, error) {
 	_, term := n.log.Leader()
 	mark := binary.BigEndian.AppendUint64(append([]byte{}, n.process[:]...), n.proposals.Add(1))
@@ -97,7 +98,8 @@ func (n *Node) forward(ctx context.Context, leader image.NodeID, kind, version u
 	}
 }
 
-// untilOvertaken gives a call to the leader of a term up when there is a later one: a leader that hangs never answers.
+// cancelOnNewTerm cancels a call to the leader of a term once a later term has a leader, because a hung leader never
+// responds.
 func (n *Node) untilOvertaken(call context.Context, term raftlog.Term, giveUp context.CancelFunc) {
 	for {
 		changed := n.log.LeaderChanged()
@@ -113,8 +115,8 @@ func (n *Node) untilOvertaken(call context.Context, term raftlog.Term, giveUp co
 	}
 }
 
-// overtaken says that a command which was given to the leader of a term will not be stored any more: a later leader's log
-// is applied here up to now, and the result has not come.
+// superseded reports whether a command sent to the leader of a term can no longer be committed: this node has caught up
+// with a later leader's log, and no result has arrived.
 func (n *Node) overtaken(ctx context.Context, term raftlog.Term, result <-chan any) bool {
 	for {
 		changed, now := n.log.LeaderChanged(), raftlog.Term(0)
@@ -138,10 +140,10 @@ func (n *Node) overtaken(ctx context.Context, term raftlog.Term, result <-chan a
 	}
 }
 
-// answerProposal proposes a command of another node.
+// handleProposal proposes a command forwarded by another node.
 func (n *Node) answerProposal(ctx context.Context, b []byte) ([]byte, error) {
 	if len(b) < 2+markBytes {
-		return nil, errors.New("the proposal is cut off")
+		return nil, errors.New("truncated proposal")
 	}
 	kind, version, mark, data := b[0], b[1], b[2:2+markBytes], b[2+markBytes:]
 	if _, err := controller.DecodeCommand(kind, version, data); err != nil {
@@ -157,11 +159,11 @@ func (n *Node) answerProposal(ctx context.Context, b []byte) ([]byte, error) {
 	return []byte{proposalApplied}, nil
 }
 
-// beat is a heartbeat as it travels.
+// heartbeatRequest is the wire form of a heartbeat.
 type beat struct {
 	Node        image.NodeID
 	Incarnation image.UUID
-	Shown       bool // the node wants clients to see it
+	Shown       bool // the node wants to be unfenced
 }
 
 func (b *beat) encode() []byte {

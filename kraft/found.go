@@ -16,45 +16,48 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// How a cluster of several nodes comes into being, in whatever order they start, without a format step.
+// Bootstrap of a multi-node cluster, in any start order and without a format step.
 //
-// Each voter of the configuration makes its directory, with an id, and asks all others who they are. Once all of them have
-// answered, and none belongs to a cluster, the one with the lowest node id founds one: it writes the cluster's id and the
-// list of all voters, with the ids of their directories, into its identity file. This is the moment of decision. The others
-// go on asking, and whoever finds its own directory in such a list belongs to that cluster. A raft id in the metadata log is
-// a place in the list.
+// Each configured voter creates its data directory with a random id, and requests the identity of all other voters.
+// Once all have responded and none belongs to a cluster, the voter with the lowest node id bootstraps one: it writes
+// the cluster id and the list of initial voters (the founders), with their directory ids, to its identity file. This
+// write is the commit point. The others keep polling, and a node that finds its own directory in such a list belongs to
+// that cluster. A founder's raft id in the metadata log is its position in the list.
 //
-// All must take part, because a node whose disk was wiped looks like a new one: if the others could found a cluster without
-// hearing from it, or it without them, they might forget the one that exists. What is in the list is a directory, not only a
-// node, because a voter that has lost its log must not vote as if it had it.
+// All voters must take part, because a node with a wiped disk looks like a new one: if the others could bootstrap
+// without it, or it without them, they might lose an existing cluster. The list names directories, not just nodes,
+// because a voter that has lost its log must not vote as if it still had it.
 //
-// Where the nodes know only each other's addresses, each first asks who is there. Until all have answered, it tells nobody for whom it takes
-// the voters, and so nobody founds anything with it: again all must take part, and have the same list.
+// Nodes that know only each other's addresses first discover the node id at each address. Until all addresses have
+// responded, a node does not report its voter list, so no cluster can be bootstrapped with it. Again all must take
+// part, with the same list.
 //
-// A node that comes later, or with a new disk, is admitted by the cluster: the quorum gives its directory a raft id of its own,
-// and the leader lets it follow. With a new disk it gets the seats of its old one.
+// A node that starts later, or with a new disk, is admitted by the cluster: the quorum assigns its directory a new raft
+// id, and the leader replicates to it. A node with a new disk takes over the quorum seat and the replicas of its old
+// directory.
 
-// Founder is a first voter of the metadata quorum.
+// Founder is an initial voter of the metadata quorum.
 type Founder struct {
 	Node      image.NodeID
 	Directory image.UUID
 }
 
-// introduction is who a node is, and what it believes about its cluster.
+// introduction is a node's identity and its view of its cluster.
 type introduction struct {
-	Cluster   string // "" as long as it belongs to none
+	Cluster   string // "" until the node belongs to a cluster
 	Node      image.NodeID
 	Directory image.UUID
-	Voters    []image.NodeID // of the configuration
+	Voters    []image.NodeID // from the configuration
 	Founders  []Founder
-	// Bare says that the node holds no shards or, of a cluster, that one of its founders does not: see Identity.
+	// Bare means that the node holds no shards or, once it has a cluster, that one of the founders holds none; see
+	// Identity.
 	Bare bool
 }
 
-// An introduction is written in the oldest version that can say what it says.
+// An introduction is encoded in the oldest version that can represent it.
 const (
 	introductionVersion = 1
-	bareVersion         = 2 // Bare is true, and nothing follows
+	bareVersion         = 2 // implies Bare; adds no fields
 )
 
 func (i *introduction) encode() []byte {
@@ -83,7 +86,7 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 	r := enc.NewReader(b)
 	v := r.Uint(math.MaxUint64)
 	if r.Err() == nil && v != introductionVersion && v != bareVersion {
-		return i, fmt.Errorf("an introduction of version %d, this program knows versions up to %d", v, bareVersion)
+		return i, fmt.Errorf("introduction has version %d, but this build supports versions up to %d", v, bareVersion)
 	}
 	i.Bare = v == bareVersion
 	i.Cluster, i.Node, i.Directory = r.String(image.MaxNameBytes), image.NodeID(r.Int(0, math.MaxInt32)), r.UUID()
@@ -96,22 +99,23 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 	return i, r.Close()
 }
 
-// founding is what a node that belongs to no cluster knows of the one that it may found.
+// bootstrapState is what a node without a cluster knows about the cluster that it may bootstrap.
 type founding struct {
-	voters  []image.NodeID // in ascending order; none: they are not known yet
-	missing string         // why they are not
+	voters  []image.NodeID // in ascending order; empty: not known yet
+	missing string         // why the voters are not known
 }
 
-// foundedBy are the first voters where these nodes found a cluster: an odd number of them, those with the lowest ids. The others join.
+// initialVoters selects the initial voters among the discovered nodes: an odd number of those with the lowest ids. The
+// others join later.
 func foundedBy(d Discovery) *founding {
 	if d.Missing != "" || len(d.Nodes) == 0 {
-		return &founding{missing: cmp.Or(d.Missing, "nobody answers")}
+		return &founding{missing: cmp.Or(d.Missing, "no node responds")}
 	}
 	nodes := slices.Compact(slices.Sorted(slices.Values(d.Nodes)))
 	return &founding{voters: nodes[:min((len(nodes)-1)|1, len(nodes), maxVoters)]}
 }
 
-// introduction is what this node says of itself.
+// introduction returns this node's introduction.
 func (n *Node) introduction() introduction {
 	id := n.Identity()
 	i := introduction{Cluster: id.ClusterID, Node: id.NodeID, Directory: id.Directory, Voters: n.founding.Load().voters, Founders: id.Founders}
@@ -121,14 +125,14 @@ func (n *Node) introduction() introduction {
 	return i
 }
 
-// introduce answers a node that asks who this one is, or that wants to be admitted.
+// introduce handles an identity request or an admission request.
 func (n *Node) introduce(ctx context.Context, body []byte) ([]byte, error) {
 	if len(body) > 0 {
 		return n.admit(ctx, body)
 	}
 	i := n.introduction()
 	if f := n.founding.Load(); i.Cluster == "" && f.missing != "" {
-		return nil, fmt.Errorf("it waits itself: %s", f.missing)
+		return nil, fmt.Errorf("the node is itself waiting: %s", f.missing)
 	}
 	return i.encode(), nil
 }
@@ -136,11 +140,11 @@ func (n *Node) introduce(ctx context.Context, body []byte) ([]byte, error) {
 const (
 	introduceInterval = 100 * time.Millisecond
 	introduceTimeout  = 2 * time.Second
-	waitingInterval   = 10 * time.Second // between two lines of the log about who is missing
-	newsInterval      = 2 * time.Second  // the same, when others are missing than before
+	waitingInterval   = 10 * time.Second // interval between log lines about missing nodes
+	newsInterval      = 2 * time.Second  // the same, when the set of missing nodes has changed
 )
 
-// join finds the cluster that this node belongs to, or founds it with the others.
+// join finds this node's cluster, or bootstraps it with the other voters.
 func (n *Node) join(ctx context.Context) error {
 	var told time.Time
 	var last string
@@ -160,7 +164,7 @@ func (n *Node) join(ctx context.Context) error {
 			missing = []string{f.missing}
 		}
 		c, stranger, err := settle(n.introduction(), answers)
-		if errors.Is(err, errOtherVoters) && n.cfg.Discover != nil { // the others' lists may lead to a cluster all the same
+		if errors.Is(err, errOtherVoters) && n.cfg.Discover != nil { // the other nodes' lists may still lead to a cluster
 			missing, err = append(missing, err.Error()), nil
 		}
 		if err != nil {
@@ -173,22 +177,22 @@ func (n *Node) join(ctx context.Context) error {
 				return n.belong(c, replica)
 			}
 			why = err.Error()
-			tell("the cluster does not admit this node yet", why)
+			tell("waiting for admission to the cluster", why)
 		} else if c.Founders != nil {
 			return n.belong(c, 0)
 		} else {
-			tell("a new cluster waits for all its voters", why)
+			tell("waiting for all voters to bootstrap a new cluster", why)
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the node belongs to no cluster yet, and a new one needs all its voters once (%s): %s: %w",
+			return fmt.Errorf("the node has no cluster yet, and bootstrapping one requires all voters (%s): %s: %w",
 				n.cfg.foundedWith(), why, context.Cause(ctx))
 		case <-time.After(introduceInterval):
 		}
 	}
 }
 
-// foundedWith is the setting that says who founds a cluster.
+// bootstrapSetting returns the name of the setting that lists the initial voters.
 func (c *Config) foundedWith() string {
 	if c.Discover != nil {
 		return "controller.quorum.bootstrap.servers"
@@ -196,7 +200,7 @@ func (c *Config) foundedWith() string {
 	return "controller.quorum.voters"
 }
 
-// discover returns whom to ask for a cluster.
+// discover returns the nodes to query for a cluster.
 func (n *Node) discover(ctx context.Context) ([]image.NodeID, error) {
 	if n.cfg.Discover == nil {
 		return n.cfg.Voters, nil
@@ -209,8 +213,8 @@ func (n *Node) discover(ctx context.Context) ([]image.NodeID, error) {
 	return found.Nodes, nil
 }
 
-// askAdmission asks a node of a cluster to admit this one, and returns its replica id in the metadata log. Lost is the id with which it
-// can't go on, 0 if it has none.
+// requestAdmission requests admission from a member of a cluster, and returns this node's replica id in the metadata
+// log. lost is the replica id to replace, or 0.
 func (n *Node) askAdmission(ctx context.Context, from image.NodeID, lost raftlog.ReplicaID) (raftlog.ReplicaID, error) {
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
@@ -231,7 +235,7 @@ func (n *Node) askAdmission(ctx context.Context, from image.NodeID, lost raftlog
 	return raftlog.ReplicaID(replica), r.Close()
 }
 
-// admit answers a node that wants to belong to this cluster.
+// admit handles a node's request to join this cluster.
 func (n *Node) admit(ctx context.Context, body []byte) ([]byte, error) {
 	if !n.opened.Load() {
 		return nil, errors.New("the node has not opened its metadata log yet")
@@ -254,13 +258,13 @@ func (n *Node) admit(ctx context.Context, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.cfg.Logger.Info("a node is admitted to the cluster", "node", cmd.Node, "directory", image.FormatUUID(cmd.Directory))
+	n.cfg.Logger.Info("node admitted to the cluster", "node", cmd.Node, "directory", image.FormatUUID(cmd.Directory))
 	var w enc.Writer
 	w.Uint(result.Replica)
 	return w.Bytes(), nil
 }
 
-// ask asks nodes who they are, and tells who did not answer.
+// queryIntroductions requests the introductions of nodes, and reports those that did not respond.
 func (n *Node) ask(ctx context.Context, nodes []image.NodeID) (answers []introduction, missing []string) {
 	type reply struct {
 		node image.NodeID
@@ -297,11 +301,12 @@ func (n *Node) ask(ctx context.Context, nodes []image.NodeID) (answers []introdu
 	return answers, missing
 }
 
-// errOtherVoters says that nodes have different lists of who founds a cluster.
-var errOtherVoters = errors.New("a new cluster must agree on them")
+// errOtherVoters means that nodes have different lists of initial voters.
+var errOtherVoters = errors.New("all nodes of a new cluster must list the same voters")
 
-// settle decides from what all say whether there is a cluster for this node: an introduction with Founders is one. It is a
-// new one, without an id, if this node is to found it. A stranger is not among those who founded it, and must be admitted.
+// resolveCluster decides from all introductions whether this node has a cluster, which is the case if the result has
+// Founders. The result has no cluster id if this node must bootstrap it. needsAdmission is true if this node is not a
+// founder.
 func settle(self introduction, answers []introduction) (cluster introduction, stranger bool, err error) {
 	for _, a := range answers {
 		switch {
@@ -309,19 +314,19 @@ func settle(self introduction, answers []introduction) (cluster introduction, st
 		case cluster.Cluster == "":
 			cluster = a
 		case cluster.Cluster != a.Cluster:
-			return introduction{}, false, fmt.Errorf("node %d belongs to cluster %q and node %d to cluster %q: name the nodes of one cluster",
+			return introduction{}, false, fmt.Errorf("node %d belongs to cluster %q and node %d to cluster %q: list only nodes of one cluster",
 				cluster.Node, cluster.Cluster, a.Node, a.Cluster)
 		}
 	}
 	if cluster.Cluster != "" {
 		return cluster, !slices.Contains(cluster.Founders, Founder{self.Node, self.Directory}), nil
 	}
-	if len(self.Voters) == 0 { // they are not known yet
+	if len(self.Voters) == 0 { // the voters are not known yet
 		return introduction{}, false, nil
 	}
 	for _, a := range answers {
 		if !slices.Equal(a.Voters, self.Voters) {
-			return introduction{}, false, fmt.Errorf("controller.quorum.voters names the nodes %v here and %v at node %d: %w",
+			return introduction{}, false, fmt.Errorf("controller.quorum.voters lists nodes %v here and %v on node %d: %w",
 				self.Voters, a.Voters, a.Node, errOtherVoters)
 		}
 	}
@@ -344,7 +349,7 @@ func settle(self introduction, answers []introduction) (cluster introduction, st
 	return cluster, false, nil
 }
 
-// belong writes down the cluster that this node belongs to. Replica is its id in the metadata log if it was admitted; 0 for a
+// saveMembership persists this node's cluster. replica is its id in the metadata log if it was admitted, or 0 for a
 // founder.
 func (n *Node) belong(c introduction, replica raftlog.ReplicaID) error {
 	id := n.Identity()
@@ -355,7 +360,7 @@ func (n *Node) belong(c introduction, replica raftlog.ReplicaID) error {
 		}
 	}
 	if want := n.cfg.ClusterID; want != "" && want != id.ClusterID {
-		return refuse(ErrOtherCluster, "node %d belongs to cluster %q, the configuration of node %d says %q (cluster.id)",
+		return refuse(ErrOtherCluster, "node %d belongs to cluster %q, but cluster.id of node %d is %q",
 			c.Node, id.ClusterID, id.NodeID, want)
 	}
 	if id.MetadataReplica = replica; replica == 0 {
@@ -364,7 +369,7 @@ func (n *Node) belong(c introduction, replica raftlog.ReplicaID) error {
 	if err := writeIdentity(n.cfg.FS, n.cfg.Dir, id); err != nil {
 		return err
 	}
-	n.cfg.Logger.Info("the node belongs to a cluster", "cluster", id.ClusterID, "founded_by_this_node", c.Cluster == "")
+	n.cfg.Logger.Info("joined cluster", "cluster", id.ClusterID, "bootstrapped_by_this_node", c.Cluster == "")
 	n.setIdentity(id)
 	n.cfg.Network.Identify(id)
 	return nil

@@ -14,43 +14,45 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// IdentityFile is the file in a data directory that says whose it is. Its first four keys are those of Kafka's
-// meta.properties.
+// IdentityFile is the file that identifies a data directory's node and cluster. Its first four keys are those of
+// Kafka's meta.properties.
 const IdentityFile = "meta.properties"
 
-// Errors of opening a data directory; each comes in a sentence that names the directory.
+// Errors from opening a data directory. Each is wrapped in a message that names the directory.
 var (
 	ErrOtherCluster     = errors.New("the data directory belongs to another cluster")
 	ErrOtherNode        = errors.New("the data directory belongs to another node")
 	ErrCopiedDirectory  = controller.ErrCopiedDirectory
 	ErrMetadataMissing  = errors.New("the data directory has lost its metadata log")
 	ErrIdentityMissing  = errors.New("the data directory has a metadata log or shards but no identity")
-	ErrIdentityDamaged  = errors.New("the identity file of the data directory is damaged")
-	ErrIdentityNotSaved = errors.New("the identity file of the data directory can't be written")
+	ErrIdentityDamaged  = errors.New("the identity file of the data directory is corrupt")
+	ErrIdentityNotSaved = errors.New("the identity file of the data directory cannot be written")
 )
 
-// Identity is what a data directory knows of itself.
+// Identity is the persistent identity of a data directory.
 type Identity struct {
 	ClusterID string
 	NodeID    image.NodeID
-	Directory image.UUID // made with the directory; never changes
+	Directory image.UUID // generated with the directory; never changes
 	// MetadataReplica is the directory's raft id in the metadata log.
 	MetadataReplica raftlog.ReplicaID
-	// Incarnation was made by the newest start that came as far as to register; Previous is the one before. One of them is in
-	// the image: see succeed.
+	// Incarnation is the id of the latest start that attempted to register, and Previous the one before. The image
+	// holds one of the two; see nextIncarnation.
 	Incarnation, Previous image.UUID
-	// Founders are the first voters of the metadata quorum, by replica id from 1 on; empty where this node founded it alone.
+	// Founders are the initial voters of the metadata quorum, in order of replica id from 1. It is empty if this node
+	// bootstrapped alone.
 	Founders []Founder
-	// Bare says that the cluster begins without shards, because one of its founders holds none.
+	// Bare means that the cluster starts without shards, because one of its founders is a dedicated controller.
 	Bare bool
 }
 
-// founder is the replica id that a founder's directory has in the metadata log; 0: it is none.
+// founder returns the directory's replica id as an initial voter, or 0 if it is not one.
 func (id *Identity) founder() raftlog.ReplicaID {
 	return raftlog.ReplicaID(slices.Index(id.Founders, Founder{id.NodeID, id.Directory}) + 1)
 }
 
-// bootstrap are the first voters of the metadata log, as a founder knows them. Whoever came later learns from the others.
+// bootstrap returns the initial voters of the metadata log for a founder. A node that joined later gets nil and learns
+// them from the others.
 func (id *Identity) bootstrap() []raftlog.ReplicaID {
 	const alone = 1
 	if len(id.Founders) == 0 && id.MetadataReplica == alone {
@@ -66,16 +68,16 @@ func (id *Identity) bootstrap() []raftlog.ReplicaID {
 	return founders
 }
 
-// refuse makes a sentence for people that errors.Is finds the sentinel in.
+// reject returns an error with a user-facing message that wraps the sentinel cause.
 func refuse(cause error, format string, args ...any) error {
 	return &controller.Refusal{Sentence: fmt.Sprintf(format, args...), Cause: cause}
 }
 
-// registered says whether the directory ever came as far as to register its node; by then its metadata log holds the
-// cluster.
+// registered reports whether the directory has ever attempted to register its node. By then its metadata log contains
+// the cluster.
 func (id *Identity) registered() bool { return id.Incarnation != image.UUID{} }
 
-// registration is the command that makes the identity's incarnation known.
+// registration returns the command that registers the identity's incarnation.
 func (id *Identity) registration(listeners []image.Listener) *controller.RegisterNode {
 	return &controller.RegisterNode{
 		ClusterID: id.ClusterID, Node: id.NodeID, Directory: id.Directory,
@@ -83,13 +85,14 @@ func (id *Identity) registration(listeners []image.Listener) *controller.Registe
 	}
 }
 
-// succeed returns the identity of the next start, which has to be in the identity file before it is registered.
+// nextIncarnation returns the identity of the next start, which must be written to the identity file before it is
+// registered.
 //
-// A start may have been killed while its registration was under way, and nobody knows whether that one still arrives. So the
-// next start registers the former incarnation itself, unless img has it, and only then follows it with its own. Each
-// incarnation thus has one predecessor for good, and the file names a new one only when the image holds the predecessor:
-// whatever is killed, and whatever arrives late, the image holds one of the two in the file. Only another copy of the
-// directory can lead it elsewhere.
+// A start may have been killed with its registration in flight, and that registration may still commit. So the next
+// start first registers the former incarnation itself, unless img has it, and only then its own. Each incarnation thus
+// has exactly one predecessor, and the file names a new incarnation only when the image holds that predecessor.
+// Regardless of crashes and late commits, the image holds one of the two incarnations in the file. Only another copy of
+// the directory can register a different one.
 func (id Identity) succeed(incarnation image.UUID, img *image.Image, register func(Identity) error) (Identity, error) {
 	node, ok := img.Node(id.NodeID)
 	if id.registered() && (!ok || node.Incarnation != id.Incarnation) {
@@ -120,7 +123,7 @@ func readIdentity(fs vfs.FS, dir string) (Identity, bool, error) {
 	return id, true, nil
 }
 
-// writeIdentity replaces the identity file so that a crash leaves the old one or the new one.
+// writeIdentity replaces the identity file atomically.
 func writeIdentity(fs vfs.FS, dir string, id Identity) error {
 	name := path.Join(dir, IdentityFile)
 	if err := vfs.ReplaceFile(fs, name, []byte(formatIdentity(id))); err != nil {
@@ -152,7 +155,7 @@ func formatIdentity(id Identity) string {
 	return strings.Join(append(lines, ""), "\n")
 }
 
-// parseFounders reads "1@DIRECTORY,2@DIRECTORY,…".
+// parseFounders parses "1@DIRECTORY,2@DIRECTORY,…".
 func parseFounders(text string) (founders []Founder, err error) {
 	for item := range strings.SplitSeq(text, ",") {
 		node, directory, _ := strings.Cut(item, "@")
@@ -180,7 +183,7 @@ func parseIdentity(text string) (id Identity, err error) {
 		values[strings.TrimSpace(key)] = strings.TrimSpace(value)
 	}
 	if v := values["version"]; v != "1" {
-		return id, fmt.Errorf("version=%q, this program knows version 1: %w", v, ErrIdentityDamaged)
+		return id, fmt.Errorf("version=%q, but this build supports only version 1: %w", v, ErrIdentityDamaged)
 	}
 	var errs []error
 	read := func(key string, parse func(string) error) {
@@ -193,7 +196,7 @@ func parseIdentity(text string) (id Identity, err error) {
 	}
 	read("cluster.id", func(v string) error {
 		id.ClusterID = v
-		if v == "" && values["metadata.replica.id"] != "0" { // both are unknown until the cluster is founded
+		if v == "" && values["metadata.replica.id"] != "0" { // both are unknown until the cluster is bootstrapped
 			return ErrIdentityDamaged
 		}
 		return nil

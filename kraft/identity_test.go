@@ -80,8 +80,8 @@ func TestIdentitySurvivesPowerLoss(t *testing.T) {
 	}
 }
 
-// TestNewDirectorySurvivesPowerLoss loses power at every operation of making a directory's identity: it is there, whole, or
-// made anew.
+// TestNewDirectorySurvivesPowerLoss loses power at every operation of creating a directory's identity. The identity is
+// either complete or created again.
 func TestNewDirectorySurvivesPowerLoss(t *testing.T) {
 	for trial := range (vfs.Plan{Seed: 2, After: true}).Trials() {
 		cfg := newConfig(trial.FS)
@@ -174,7 +174,7 @@ func TestNewDirectory(t *testing.T) {
 	}
 }
 
-// TestCheckDirectory walks through what copying and crashing can leave of identity and image.
+// TestCheckDirectory covers the combinations of identity and image that copies and crashes can produce.
 func TestCheckDirectory(t *testing.T) {
 	inc := func(n byte) image.UUID { return image.UUID{n} }
 	dir := image.UUID{0xd1}

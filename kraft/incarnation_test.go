@@ -13,13 +13,13 @@ import (
 
 var errKilled = errors.New("killed")
 
-// history is what kills have left of a node: its identity file, the quorum's image, and the registrations that were sent. Any
-// of these may arrive (again) at any time.
+// history is a node's state after a series of kills: its identity file, the quorum's image, and the registrations that
+// were sent. Any of those registrations can arrive, or arrive again, at any time.
 type history struct {
 	file Identity
 	img  *image.Image
 	sent []*controller.RegisterNode
-	told string // for people: what happened
+	told string // readable trace for failure messages
 }
 
 func newHistory(t *testing.T) *history {
@@ -36,7 +36,7 @@ func (h *history) clone() *history {
 
 func (h *history) tell(format string, args ...any) { h.told += fmt.Sprintf(format, args...) + "; " }
 
-// key tells states apart.
+// key identifies a state.
 func (h *history) key() string {
 	key := fmt.Sprint(h.file.Incarnation[0], h.file.Previous[0], "image ", incarnationIn(h.img), "sent")
 	for _, c := range h.sent {
@@ -52,7 +52,7 @@ func incarnationIn(img *image.Image) byte {
 	return 0
 }
 
-// arrive lets late registrations arrive, in one of the orders that make a difference.
+// arrive delivers late registrations in one of the distinguishable orders.
 func (h *history) arrive(choose func(int) int) {
 	reached := []*image.Image{h.img}
 	for i := 0; i < len(reached); i++ {
@@ -69,7 +69,7 @@ func (h *history) arrive(choose func(int) int) {
 	}
 }
 
-// start is a start of the node that may be killed at each step. Opened is the image with which it opened the directory.
+// start simulates a start that can be killed at each step. opened is the image with which it opened the directory.
 func (h *history) start(incarnation byte, opened *image.Image, choose func(int) int) error {
 	kill := func(when string) error {
 		if choose(2) == 0 {
@@ -95,7 +95,7 @@ func (h *history) start(incarnation byte, opened *image.Image, choose func(int) 
 		err, _ := result.(error)
 		return err
 	}
-	seen := []*image.Image{h.img, opened}[choose(2)] // a follower's image may be an old one
+	seen := []*image.Image{h.img, opened}[choose(2)] // a follower's image may be stale
 	next, err := h.file.succeed(image.UUID{incarnation}, seen, register)
 	if err != nil {
 		return err
@@ -129,8 +129,8 @@ func explore(run func(choose func(int) int)) {
 	}
 }
 
-// histories returns all states that up to so many starts leave, each killed somewhere or not. It fails if one of them refuses its
-// own directory.
+// histories returns all states reachable with up to the given number of starts, each possibly killed. It fails if a
+// start rejects its own directory.
 func histories(t *testing.T, starts byte) []*history {
 	all := []*history{newHistory(t)}
 	known := map[string]bool{}
@@ -156,15 +156,15 @@ func histories(t *testing.T, starts byte) []*history {
 	return all
 }
 
-// TestKilledStartsKeepTheirDirectory kills starts in a row, at every step, and lets what they had sent arrive at every later one.
+// Consecutive starts are killed at every step, and their in-flight registrations arrive at every later step.
 func TestKilledStartsKeepTheirDirectory(t *testing.T) {
 	if n := len(histories(t, 4)); n < 50 {
 		t.Errorf("only %d histories", n)
 	}
 }
 
-// TestCopiesAreRefused copies the directory after each history. Once one copy has started, the other can't, whether it was opened
-// before that or after.
+// The directory is copied after each history. Once one copy has started, the other is rejected, whether it was opened
+// before or after.
 func TestCopiesAreRefused(t *testing.T) {
 	never := func(int) int { return 0 }
 	for _, before := range histories(t, 3) {

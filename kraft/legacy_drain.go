@@ -9,8 +9,9 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-// legacyDrain drains a node while nodes of release 6f7fe4a or older run, which do not know controller.DrainNode. It
-// reassigns the node's shards one by one. After a failure in between, the operator has to repeat the command.
+// legacyDrain drains a node while the cluster includes builds before 0.1.0 (6f7fe4a or older), which do not know
+// controller.DrainNode. It reassigns the node's shards one by one. After a partial failure, the operator must repeat
+// the command.
 func (n *Node) legacyDrain(ctx context.Context, id image.NodeID, cancel bool) error {
 	if _, ok := n.Image().Node(id); !ok {
 		return fmt.Errorf("node %d: %w", id, controller.ErrUnknownNode)

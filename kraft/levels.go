@@ -10,15 +10,15 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// ErrTooOld says that the cluster's feature level is above that of this version.
+// ErrTooOld means that the cluster's feature level is higher than this version supports.
 var ErrTooOld = errors.New("this version is too old for the cluster")
 
-// checkLevel refuses a cluster whose metadata this version would not understand. In a cluster of its own the node uses all that it knows
-// from the start.
+// checkLevel rejects a cluster whose metadata this version cannot interpret. A single-node cluster raises its feature
+// level immediately.
 func (n *Node) checkLevel(ctx context.Context) error {
 	img := n.Image()
 	if level := img.FeatureLevel(); level > n.cfg.knows {
-		return fmt.Errorf("%w: its metadata has feature level %d, this version knows %d; start the node with the version that it had",
+		return fmt.Errorf("%w: its metadata has feature level %d, but this version supports up to %d; start the node with its previous version",
 			ErrTooOld, level, n.cfg.knows)
 	}
 	if others, all := n.others(img); all && len(others) == 0 {
@@ -27,8 +27,8 @@ func (n *Node) checkLevel(ctx context.Context) error {
 	return nil
 }
 
-// raiseLevel raises the cluster's feature level to what all of its nodes know, when they know more. Versions that don't answer that
-// question know the first level.
+// raiseLevel raises the cluster's feature level to the highest one that all nodes support. A version that does not
+// implement the level request supports only the first level.
 func (n *Node) raiseLevel(ctx context.Context) error {
 	img := n.Image()
 	if img.FeatureLevel() >= n.cfg.knows {
@@ -42,7 +42,7 @@ func (n *Node) raiseLevel(ctx context.Context) error {
 	for _, other := range others {
 		answer, err := n.cfg.Network.Call(ctx, other, []byte{askLevel})
 		if err != nil {
-			n.cfg.Logger.Debug("a node does not say which feature level it knows", "node", other, "err", err)
+			n.cfg.Logger.Debug("node did not report its feature level", "node", other, "err", err)
 			return nil
 		}
 		r := enc.NewReader(answer)
@@ -56,12 +56,12 @@ func (n *Node) raiseLevel(ctx context.Context) error {
 	}
 	_, err := n.Propose(ctx, &controller.RaiseLevel{Level: level})
 	if err == nil {
-		n.cfg.Logger.Info("all nodes know more than the cluster has used so far", "feature_level", level)
+		n.cfg.Logger.Info("feature level raised", "feature_level", level)
 	}
 	return err
 }
 
-// others are the nodes of the cluster beside this one; all is false while one of them is not heard of.
+// others returns the other nodes of the cluster. all is false if any of them is fenced or unregistered.
 func (n *Node) others(img *image.Image) (nodes []image.NodeID, all bool) {
 	for node := range img.Nodes() {
 		if node.ID == n.cfg.NodeID {

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// TestRollingUpgrade: what only newer nodes know is refused in a sentence until the last node is one, and an old one does not come
-// back after that.
+// New commands are rejected with an explanation until the last node is upgraded, and an old node cannot rejoin after
+// that.
 func TestRollingUpgrade(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
@@ -57,7 +57,7 @@ func TestRollingUpgrade(t *testing.T) {
 	})
 }
 
-// TestALoneNodeIsUpgraded: it has nobody to wait for.
+// A single node raises its feature level without waiting.
 func TestALoneNodeIsUpgraded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cfg := config(vfs.NewFault(1))

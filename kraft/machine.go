@@ -16,17 +16,17 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// machine is the controller as raftlog drives it: it decides on each committed command and publishes the image that
-// follows. The log calls it from one goroutine; readers only touch published and changed.
+// machine is the controller as a raftlog state machine: it decides each committed command and publishes the resulting
+// image. The log calls it from one goroutine; readers access only published and changed.
 //
-// Invariant: dirty holds the keys of all records that differ between the newest published checkpoint and img, and of none
-// that a Frozen has taken with it.
+// Invariant: dirty holds the keys of all records that differ between the latest published checkpoint and img, except
+// the keys that a Frozen has taken over.
 type machine struct {
 	img       *image.Image // owned by the log's applier
 	published atomic.Pointer[image.Image]
 
 	mu      sync.Mutex
-	awaited map[string]chan any // guarded by mu; results of marked commands, by mark
+	awaited map[string]chan any // guarded by mu; waiters for the results of forwarded commands, by mark
 	dirty   map[string]struct{} // guarded by mu
 
 	next notify.Broadcast // an image was published
@@ -38,7 +38,7 @@ func newMachine() *machine {
 	return m
 }
 
-// Apply decides on every command of the entry and publishes one image for all of them.
+// Apply decides every command of the entry and publishes one image for all of them.
 func (m *machine) Apply(e *raftlog.Entry, results []any) {
 	before := m.img
 	for i := range e.Commands {
@@ -55,7 +55,7 @@ func (m *machine) Apply(e *raftlog.Entry, results []any) {
 	}
 }
 
-// expect returns a channel that gets the result of the command with a mark.
+// expect returns a channel that receives the result of the command with the given mark.
 func (m *machine) expect(mark string) <-chan any {
 	result := make(chan any, 1)
 	m.mu.Lock()
@@ -70,7 +70,7 @@ func (m *machine) forget(mark string) {
 	delete(m.awaited, mark)
 }
 
-// deliver gives a result to who waits for it on this node, if somebody does.
+// deliver passes a result to its local waiter, if there is one.
 func (m *machine) deliver(mark []byte, result any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -113,19 +113,19 @@ func (m *machine) changed(after uint64) <-chan struct{} {
 	return next
 }
 
-// Hash sums up the image and its version.
+// Hash returns a hash of the image and its version.
 func (m *machine) Hash() uint64 { return m.img.Hash() ^ m.img.Version()*0x9e3779b97f4a7c15 }
 
-// SegmentClosed is of no interest: records leave the log by checkpoints.
+// SegmentClosed does nothing: the metadata log is truncated by checkpoints.
 func (m *machine) SegmentClosed(raftlog.SegmentInfo) {}
 
-// A checkpoint holds the image's records under their keys, and under stateKey the version of the image. That the restored
-// state is the one that was saved, the log itself checks, by Hash.
+// A checkpoint holds the image's records under their keys, and the image version under stateKey. The log uses Hash to
+// verify that the restored state equals the saved one.
 var stateKey = []byte{0}
 
 const stateVersion = 1
 
-// Freeze takes the image and what is dirty with it.
+// Freeze captures the image and takes over the dirty keys.
 func (m *machine) Freeze() raftlog.Frozen {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,7 +161,7 @@ func (f *frozen) Records(emit func(key, value []byte) error) error {
 	return nil
 }
 
-// Release gives the dirty keys back to the machine if they were not saved.
+// Release returns the dirty keys to the machine if the checkpoint was not published.
 func (f *frozen) Release(published bool) {
 	if published {
 		return

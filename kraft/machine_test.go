@@ -57,7 +57,7 @@ func entry(index raftlog.Index, commands ...controller.Command) *raftlog.Entry {
 		kind, version, data := controller.EncodeCommand(cmd)
 		cut := 0
 		if i%2 == 1 {
-			cut = len(data) / 2 // where head and body meet is of no importance
+			cut = len(data) / 2 // the split between head and body is arbitrary
 		}
 		e.Commands = append(e.Commands, raftlog.Applied{Kind: kind, Version: version, Head: data[:cut], Body: data[cut:]})
 	}
@@ -76,8 +76,8 @@ func dump(img *image.Image) string {
 	return b.String()
 }
 
-// TestRestoredIsReplayed runs random histories with checkpoints at random moments, some of them given up, and holds that a
-// machine from checkpoint and rest, and one from the whole log, are the machine that lived through it.
+// The test runs random histories with checkpoints at random points, some of them abandoned. A machine restored from a
+// checkpoint plus the log tail, and one replayed from the whole log, must equal the live machine.
 func TestRestoredIsReplayed(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestRestoredIsReplayed(t *testing.T) {
 	}
 }
 
-// checkImage holds what is true of every image.
+// checkImage checks the invariants of an image.
 func checkImage(t *testing.T, img *image.Image) {
 	t.Helper()
 	for topic := range img.Topics() {
@@ -152,7 +152,7 @@ func checkImage(t *testing.T, img *image.Image) {
 
 func randomID(rng *rand.Rand, n int) image.UUID { return image.UUID{0: byte(rng.IntN(n)), 1: 1} }
 
-// randomCommand makes commands of a small world, so that many clash; some make no sense at all.
+// randomCommand draws commands from a small set of names and ids, so that many conflict. Some are invalid.
 func randomCommand(rng *rand.Rand, index raftlog.Index) controller.Command {
 	name := func() string {
 		return []string{"orders", "orders.v1", "orders_v1", "a.b", "a_b", "%RETRY%g", "%DLQ%g", "retry.g", "ns%x", "ns.x", ""}[rng.IntN(11)]
@@ -259,7 +259,7 @@ func TestRestoreRefusesBadRecords(t *testing.T) {
 	}
 }
 
-// BenchmarkCreateTenThousandQueues applies what a client does that creates 10,000 topics of one queue in batches of 100.
+// BenchmarkCreateTenThousandQueues applies the creation of 10,000 single-queue topics in batches of 100.
 func BenchmarkCreateTenThousandQueues(b *testing.B) {
 	value := "86400000"
 	var log []*raftlog.Entry

@@ -12,31 +12,34 @@ import (
 
 // Network reaches the other nodes of the cluster. Its methods may be called from any goroutine.
 type Network interface {
-	// Identify says who this node is to those that it talks to. It is called again when that changes.
+	// Identify sets the identity that this node presents to its peers. It is called again when the identity changes.
 	Identify(Identity)
-	// Serve sets who answers the other nodes: introduce those that may belong to no cluster yet, answer those of this cluster.
+	// Serve registers the request handlers: introduce for nodes that may have no cluster yet, handle for members of
+	// this cluster.
 	Serve(introduce, answer func(ctx context.Context, body []byte) ([]byte, error))
-	// Introduce asks a node that may belong to no cluster yet.
+	// Introduce sends a request to a node that may not belong to a cluster yet.
 	Introduce(ctx context.Context, to image.NodeID, body []byte) ([]byte, error)
-	// Call asks a node of this cluster. An error that wraps ErrNotSent says that the node knows nothing of it.
+	// Call sends a request to a member of this cluster. An error that wraps ErrNotSent means that the node did not
+	// receive it.
 	Call(ctx context.Context, to image.NodeID, body []byte) ([]byte, error)
-	// Transport carries the messages of a log. Home says on which node a replica is, image.NoNode if that is not known.
+	// Transport returns the raft transport of a log. The function maps a replica to its node, or to image.NoNode if
+	// that is unknown.
 	Transport(log raftlog.UID, home func(raftlog.ReplicaID) image.NodeID) raftlog.Transport
-	// Locate gives the network what this node knows of the others, which may be more than its configuration says.
+	// Locate gives the network access to this node's metadata, which may list more nodes than the configuration.
 	Locate(*Node)
-	// Attach gives a log the messages that others send for it, from now on until it stops.
+	// Attach routes incoming messages for a log to it until it stops.
 	Attach(log raftlog.UID, to *raftlog.Log)
 }
 
-// ErrNotSent says that a request did not reach the node.
+// ErrNotSent means that a request did not reach the node.
 var ErrNotSent = errors.New("the request did not reach the node")
 
-// alone says that this node is the whole quorum of a new cluster.
+// alone reports whether this node is the only voter of a new cluster.
 func (c *Config) alone() bool {
 	return c.Discover == nil && (c.Network == nil || len(c.Voters) == 0 || len(c.Voters) == 1 && c.Voters[0] == c.NodeID)
 }
 
-// home is the node of a replica of the metadata log.
+// nodeOf returns the node that hosts a replica of the metadata log.
 func (n *Node) home(replica raftlog.ReplicaID) image.NodeID {
 	if q, ok := n.Image().Quorum(); ok {
 		for _, m := range q.Members {
@@ -52,10 +55,11 @@ func (n *Node) home(replica raftlog.ReplicaID) image.NodeID {
 	return founders[replica-1].Node
 }
 
-// tendInterval is the time between two looks at what the quorum and the nodes lack.
+// reconcileInterval is the interval between reconciliation rounds.
 const tendInterval = 500 * time.Millisecond
 
-// tend gives the metadata log the members that the image names, and nodes what they lack, while this node leads the quorum.
+// runReconciler runs while this node leads the quorum. It converges the metadata log's membership on the image, and
+// assigns missing shards and replicas to nodes.
 func (n *Node) tend(ctx context.Context) {
 	var b balancer
 	for ctx.Err() == nil {
@@ -81,12 +85,12 @@ func (n *Node) tendOnce(ctx context.Context, b *balancer) error {
 	for i, m := range q.Members {
 		members[i] = raftlog.Member{Replica: raftlog.ReplicaID(m.Replica), Voter: m.Voter}
 	}
-	// A step of the quorum's membership that fails must not hold up the shards.
+	// A failed change of the quorum's membership must not hold up the shards.
 	_, err := n.log.Reconfigure(ctx, members)
 	return errors.Join(err, n.raiseLevel(ctx), n.provide(ctx), n.balance(ctx, b))
 }
 
-// founders are the first members of the quorum.
+// founders returns the initial members of the quorum.
 func (n *Node) founders() (members []image.Member) {
 	id := n.Identity()
 	for i, f := range id.Founders {
@@ -98,7 +102,7 @@ func (n *Node) founders() (members []image.Member) {
 	return members
 }
 
-// QuorumLeader is the node that leads the metadata quorum, as far as this one knows; image.NoNode if it knows none.
+// QuorumLeader returns the leader of the metadata quorum as known to this node, or image.NoNode.
 func (n *Node) QuorumLeader() image.NodeID {
 	replica, _ := n.log.Leader()
 	if replica == n.Identity().MetadataReplica {

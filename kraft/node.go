@@ -26,18 +26,18 @@ type Node struct {
 	began     time.Time
 	opened    atomic.Bool // the log is open
 	founding  atomic.Pointer[founding]
-	process   [8]byte       // random: begins the marks of this process's commands
-	proposals atomic.Uint64 // counts them
-	answered  atomic.Int64  // the uptime at which the quorum's leader, another node, answered a heartbeat last
+	process   [8]byte       // random prefix of this process's proposal marks
+	proposals atomic.Uint64 // counter for proposal marks
+	answered  atomic.Int64  // uptime at the last heartbeat response from a remote quorum leader
 
 	watching sync.Mutex
 	watch    sessions // guarded by watching; the other nodes' heartbeats, while this one leads the quorum
 
-	turn chan struct{} // holds the token of who changes the registration: one at a time
+	turn chan struct{} // semaphore that serializes registration changes
 
 	mu       sync.Mutex
-	identity Identity // guarded by mu; changed by the holder of turn
-	presence presence // guarded by mu; changed by the holder of turn
+	identity Identity // guarded by mu; changed only while holding registerLock
+	presence presence // guarded by mu; changed only while holding registerLock
 
 	stop    context.CancelFunc
 	ctx     context.Context
@@ -45,9 +45,9 @@ type Node struct {
 	closed  sync.Once
 }
 
-// Open opens the data directory's metadata log and waits until all that was committed is applied. A new directory makes a
-// new cluster. Errors: ErrOtherCluster, ErrOtherNode, ErrCopiedDirectory and the other sentences of this package, and
-// raftlog's.
+// Open opens the data directory's metadata log and waits until all committed entries are applied. A new directory
+// bootstraps a new cluster. It returns ErrOtherCluster, ErrOtherNode, ErrCopiedDirectory or another error of this
+// package or of raftlog.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -82,7 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// openLog opens the metadata log. A node that belongs to no cluster yet finds or founds it first.
+// openLog opens the metadata log. A node without a cluster first joins or bootstraps one.
 func (n *Node) openLog(ctx context.Context) (err error) {
 	if n.cfg.Network != nil {
 		n.cfg.Network.Identify(n.identity)
@@ -104,7 +104,7 @@ func (n *Node) openLog(ctx context.Context) (err error) {
 		config.Transport = n.cfg.Network.Transport(config.UID, n.home)
 	}
 	n.log, err = openRepaired(ctx, config)
-	if errors.Is(err, raftlog.ErrReplaced) { // the directory has got another replica since
+	if errors.Is(err, raftlog.ErrReplaced) { // the directory has been assigned a new replica id
 		if err = n.cfg.FS.RemoveAll(config.Dir); err == nil {
 			n.log, err = raftlog.Open(config)
 		}
@@ -121,19 +121,19 @@ func (n *Node) openLog(ctx context.Context) (err error) {
 	return nil
 }
 
-// notReady answers for the time before the log is open.
+// notReady rejects requests until the log is open.
 func (n *Node) notReady(context.Context, []byte) ([]byte, error) {
 	return nil, errors.New("the node has not opened its metadata log yet")
 }
 
-// begin makes the cluster where there is none yet, and checks that directory and image belong together.
+// begin bootstraps the cluster if necessary, and checks that the directory matches the image.
 func (n *Node) begin(ctx context.Context) error {
 	if err := n.unlessForked(ctx, n.awaitQuorum); err != nil {
 		return err
 	}
 	if n.Image().ClusterID() == "" && !n.identity.registered() {
 		if err := n.bootstrap(ctx); err != nil {
-			return fmt.Errorf("making the cluster: %w", err)
+			return fmt.Errorf("bootstrapping the cluster: %w", err)
 		}
 	}
 	if err := n.checkLevel(ctx); err != nil {
@@ -142,7 +142,7 @@ func (n *Node) begin(ctx context.Context) error {
 	return checkDirectory(n.cfg.Dir, n.identity, n.Image())
 }
 
-// awaitQuorum returns when Image has all that was committed before the call, however long the quorum takes to have a leader.
+// awaitQuorum waits until Image includes every change committed before the call, even across periods without a leader.
 func (n *Node) awaitQuorum(ctx context.Context) error {
 	for {
 		err := n.Barrier(ctx)
@@ -155,14 +155,14 @@ func (n *Node) awaitQuorum(ctx context.Context) error {
 	}
 }
 
-// bootstrap proposes the cluster's first command. Of several founders all may propose it, and the first one counts; so it is after a
-// crash before it was committed, when the next start proposes it again.
+// bootstrap proposes the cluster's first command. Several founders may propose it, and the first to commit wins. After
+// a crash before the commit, the next start proposes it again.
 func (n *Node) bootstrap(ctx context.Context) error {
 	cmd := &controller.Bootstrap{
 		ClusterID: n.identity.ClusterID, FeatureLevel: n.cfg.knows, Slots: int32(n.cfg.Options.Slots),
 	}
 	if n.Identity().Bare {
-		_, err := n.Propose(ctx, cmd) // provide makes the shards
+		_, err := n.Propose(ctx, cmd) // the reconciler creates the shards later
 		return err
 	}
 	// The founders' racks are not known yet. Where that matters, with five founders, the balancer corrects it.
@@ -190,20 +190,20 @@ func (n *Node) bootstrap(ctx context.Context) error {
 // ID is the node's id.
 func (n *Node) ID() image.NodeID { return n.cfg.NodeID }
 
-// Identity is what the data directory says of itself.
+// Identity returns the data directory's identity.
 func (n *Node) Identity() Identity {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.identity
 }
 
-// Image is the newest image that this node has applied. It never changes; ask again for a newer one.
+// Image returns the latest image that this node has applied. An image is immutable; call again for a newer one.
 func (n *Node) Image() *image.Image { return n.machine.published.Load() }
 
 // Changed returns a channel that is closed once Image is newer than the version after.
 func (n *Node) Changed(after uint64) <-chan struct{} { return n.machine.changed(after) }
 
-// Barrier returns when Image has all that was committed before the call.
+// Barrier waits until Image includes every change committed before the call.
 func (n *Node) Barrier(ctx context.Context) error {
 	if err := n.log.ReadIndex(ctx); err != nil {
 		return fmt.Errorf("metadata log: %w", err)
@@ -211,16 +211,16 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return nil
 }
 
-// Status is the metadata log's.
+// Status returns the status of the metadata log.
 func (n *Node) Status() raftlog.Status { return n.log.Status() }
 
 // Checkpoint saves the image now; otherwise it is saved as the log grows.
 func (n *Node) Checkpoint() error { return n.log.Checkpoint() }
 
-// Failed is closed when the metadata log has stopped, by Close or by a failure, which Status tells.
+// Failed is closed when the metadata log has stopped, through Close or a failure. Status reports the failure.
 func (n *Node) Failed() <-chan struct{} { return n.log.Stopped() }
 
-// NewID makes a random id, as topics, shards and directories have it.
+// NewID generates a random id for a topic, shard or directory.
 func (n *Node) NewID() image.UUID {
 	id, err := newID(n.cfg.Rand)
 	if err != nil {
@@ -229,7 +229,7 @@ func (n *Node) NewID() image.UUID {
 	return id
 }
 
-// HandOver gives the leadership of the quorum to another voter, before a clean stop.
+// HandOver transfers the quorum's leadership to another voter before a clean stop.
 func (n *Node) HandOver(ctx context.Context) error {
 	if s := n.log.Status(); !s.IsLeader || len(s.Voters) < 2 {
 		return nil
@@ -237,12 +237,12 @@ func (n *Node) HandOver(ctx context.Context) error {
 	return n.log.HandOver(ctx)
 }
 
-// Close ends the heartbeats and closes the metadata log. Proposals that have no answer yet get one of raftlog's errors.
+// Close stops the heartbeats and closes the metadata log. Pending proposals fail with one of raftlog's errors.
 func (n *Node) Close() error {
 	var err error
 	n.closed.Do(func() {
 		n.stop()
-		n.turn <- struct{}{} // whoever registers has ended; nobody begins
+		n.turn <- struct{}{} // waits for a running registration and blocks new ones
 		n.beating.Wait()
 		err = n.log.Close()
 	})

@@ -21,7 +21,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// small keeps files in memory small.
+// small returns options that keep in-memory files small.
 func small() Options {
 	return Options{Log: raftlog.Options{SegmentBytes: 256 << 10, CommandBytes: 128 << 10, BundleBytes: 16 << 10, ProposalBytes: 1 << 20}}
 }
@@ -39,7 +39,7 @@ func open(t testing.TB, cfg Config) *Node {
 	return n
 }
 
-// start opens, registers and shows a node.
+// start opens, registers and unfences a node.
 func start(t testing.TB, cfg Config) *Node {
 	t.Helper()
 	n := open(t, cfg)
@@ -115,8 +115,8 @@ func TestNewClusterAndRestart(t *testing.T) {
 	}
 }
 
-// TestCrashes kills the process or cuts the power at random moments of a life with checkpoints: what was acknowledged is
-// there, and the image is the one of the log.
+// TestCrashes kills the process or cuts the power at random points of a run with checkpoints. Acknowledged changes
+// survive, and the image matches the log.
 func TestCrashes(t *testing.T) {
 	disk := vfs.NewFault(5)
 	ids := map[int64]bool{}
@@ -147,7 +147,7 @@ func TestCrashes(t *testing.T) {
 		loss := []vfs.Loss{vfs.ProcessCrash, vfs.DropUnsynced, vfs.RandomLoss(uint64(life))}[life%3]
 		disk.Crash()
 		next := disk.Reboot(loss)
-		_ = n.Close() // the process is gone; only its goroutines end here
+		_ = n.Close() // the process is dead; this only stops its goroutines
 		disk = next
 		n = open(t, config(disk))
 		if after := dump(n.Image()); after != before {
@@ -157,7 +157,7 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// TestPowerLossWhileStarting cuts the power at every operation of a first start, up to a topic that was acknowledged.
+// TestPowerLossWhileStarting cuts the power at every operation of a first start, up to the first acknowledged topic.
 func TestPowerLossWhileStarting(t *testing.T) {
 	plan := vfs.Plan{Seed: 3, After: true, Losses: []vfs.Loss{vfs.DropUnsynced, vfs.DropData, vfs.RandomLoss(4)}}
 	trials := 0
@@ -186,7 +186,7 @@ func TestPowerLossWhileStarting(t *testing.T) {
 	}
 }
 
-// firstStart says what a client may have seen before the power went.
+// firstStart returns what a client may have observed before the power loss.
 func firstStart(t *testing.T, fs *vfs.Fault) (cluster string, created bool) {
 	n, err := Open(t.Context(), config(fs))
 	if err != nil {
@@ -279,7 +279,7 @@ func TestProposalMethods(t *testing.T) {
 	}
 }
 
-// TestMixedDirectories puts an old identity file to a newer log, and another cluster's log to an identity.
+// TestMixedDirectories combines an old identity file with a newer log, and an identity with another cluster's log.
 func TestMixedDirectories(t *testing.T) {
 	fs := vfs.NewMemory()
 	stop(t, start(t, config(fs)))
@@ -322,7 +322,7 @@ func TestOpenRefusesBadOptions(t *testing.T) {
 	}
 }
 
-// TestFencing lets hours pass on a virtual clock: a node that does not say a word is hidden, this one stays.
+// Over hours of virtual time, a node without heartbeats is fenced and the local node is not.
 func TestFencing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cfg := config(vfs.NewMemory())
@@ -351,7 +351,7 @@ func TestFencing(t *testing.T) {
 		if !fenced(2) || fenced(1) {
 			t.Errorf("hidden: node 1 %v, node 2 %v", fenced(1), fenced(2))
 		}
-		// Another node's leader took this one for dead: it shows itself again.
+		// A leader on another node fenced this one: it unfences itself.
 		must.OK(t, n.fence(t.Context(), n.Identity().Incarnation, true))
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
@@ -368,8 +368,8 @@ func TestFencing(t *testing.T) {
 	})
 }
 
-// TestLogIsShortened fills several segments and waits for a heartbeat: what a checkpoint holds leaves the log, and a restart
-// finds everything all the same.
+// The test fills several segments and waits for a heartbeat. Checkpointed entries are removed from the log, and a
+// restart still recovers everything.
 func TestLogIsShortened(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cfg := config(vfs.NewMemory())
@@ -377,7 +377,7 @@ func TestLogIsShortened(t *testing.T) {
 		n := start(t, cfg)
 		must.OK(t, create(t.Context(), n, "orders", 2))
 		for range 40 {
-			err := create(t.Context(), n, strings.Repeat("x", 60<<10), 1) // refused, and in the log as a command
+			err := create(t.Context(), n, strings.Repeat("x", 60<<10), 1) // rejected, but stored in the log
 			if !errors.Is(err, controller.ErrInvalidTopicName) {
 				t.Fatal(err)
 			}
@@ -398,7 +398,7 @@ func TestLogIsShortened(t *testing.T) {
 	})
 }
 
-// BenchmarkStart opens, registers and shows a node on the disk: a new cluster, and one of ten thousand topics.
+// BenchmarkStart opens, registers and unfences a node on disk, for a new cluster and for one with 10,000 topics.
 func BenchmarkStart(b *testing.B) {
 	for _, topics := range []int{0, 10_000} {
 		b.Run(fmt.Sprintf("topics=%d", topics), func(b *testing.B) {

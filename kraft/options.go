@@ -18,31 +18,32 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Config says which node to open.
+// Config configures a node.
 type Config struct {
 	FS vfs.FS
 	// Dir is the node's data directory. The caller holds its lock.
 	Dir    string
 	NodeID image.NodeID
-	// ClusterID refuses a directory of another cluster and names a new one. "": whatever the directory says; a new
-	// cluster makes its own.
+	// ClusterID is the id of a new cluster; a directory of another cluster is rejected. If it is empty, the directory's
+	// id applies, and a new cluster generates one.
 	ClusterID string
-	// NewClusterID names a new cluster where ClusterID does not.
+	// NewClusterID is the id of a new cluster if ClusterID is empty.
 	NewClusterID string
-	// Voters are the nodes that found a new cluster's metadata quorum, in ascending order: 1, 3 or 5. None: this one alone.
+	// Voters are the 1, 3 or 5 initial voters of a new cluster, in ascending order. If it is empty, this node is the
+	// only voter.
 	Voters []image.NodeID
-	// Discover looks for the nodes that found a new cluster where only their addresses are known; Voters are found by it then. An error
-	// ends the start. It is asked again and again until the node belongs to a cluster.
+	// Discover finds the initial voters when only their addresses are known, and replaces Voters. It is called
+	// repeatedly until the node belongs to a cluster. An error aborts startup.
 	Discover func(context.Context) (Discovery, error)
-	// Address is where the other nodes reach this one, host:port.
+	// Address is the host:port at which other nodes reach this one.
 	Address string
-	// Rack is where the node stands (broker.rack); may be "".
+	// Rack is the node's rack (broker.rack); may be "".
 	Rack string
-	// Role is what the node takes part in (process.roles).
+	// Role is the node's role (process.roles).
 	Role image.Role
-	// Network reaches the other nodes; nil where there are none.
+	// Network connects to the other nodes; nil if there are none.
 	Network Network
-	// Policy returns the current settings of replica placement. Default: three replicas, no balancer.
+	// Policy returns the current replica placement settings. Default: three replicas, no balancer.
 	Policy func() Policy
 	// Usage returns this node's current usage. Default: unknown.
 	Usage func() Usage
@@ -50,31 +51,33 @@ type Config struct {
 	Moved   func(placement.Reason)
 	Options Options
 	Logger  *slog.Logger      // default slog.Default
-	Metrics *metrics.Registry // where the log counts; may be nil
+	Metrics *metrics.Registry // registry for the log's metrics; may be nil
 	Rand    io.Reader         // for ids; default crypto/rand
 
-	knows int32 // the highest feature level, controller.FeatureLevel; tests have older nodes
+	knows int32 // the highest supported feature level, controller.FeatureLevel; tests lower it to simulate older nodes
 }
 
-// Discovery is what a node finds at the addresses of controller.quorum.bootstrap.servers.
+// Discovery is the result of probing the addresses in controller.quorum.bootstrap.servers.
 type Discovery struct {
-	Nodes []image.NodeID // that have answered
-	// Missing says why they can't found a cluster yet, "" if they can. One that exists can be joined all the same.
+	Nodes []image.NodeID // the nodes that responded
+	// Missing explains why these nodes cannot bootstrap a cluster yet, or is "". An existing cluster can still be
+	// joined.
 	Missing string
 }
 
-// Options bound the metadata quorum. The zero value of a field means its default.
+// Options configures the metadata quorum. The zero value of a field selects its default.
 type Options struct {
-	// ShardsPerNode is how many shards each node is to lead (shards.per.node). Default 1. It may grow from start to start.
+	// ShardsPerNode is the number of shards that each node leads (shards.per.node). Default 1. It can be raised between
+	// starts.
 	ShardsPerNode int
-	// ShardName is the name (RocketMQ's brokerName) of the first shard of a new cluster; further ones get a number
-	// appended. Default "broker", with a number on each.
+	// ShardName is the name (RocketMQ's brokerName) of the first shard of a new cluster; further shards get a numeric
+	// suffix. Default "broker", with a suffix on every shard.
 	ShardName string
 	// Slots is the number of coordinator slots of a new cluster. Default 64.
 	Slots int
-	// Heartbeat is the time between two heartbeats (broker.heartbeat.interval.ms). Default 500 ms.
+	// Heartbeat is the heartbeat interval (broker.heartbeat.interval.ms). Default 500 ms.
 	Heartbeat time.Duration
-	// Session is how long a node is shown to clients without a heartbeat (broker.session.timeout.ms). Default 2.5 s.
+	// Session is how long a node stays unfenced without a heartbeat (broker.session.timeout.ms). Default 2.5 s.
 	Session time.Duration
 	// Log are the options of the metadata log. Its defaults differ from raftlog's: segments of 16 MiB, commands of at most
 	// 8 MiB, a checkpoint every 4 MiB of log. Flush is always sync.
@@ -93,11 +96,11 @@ func (o Options) WithDefaults() Options {
 	o.Log.TailBytes = cmp.Or(o.Log.TailBytes, 4<<20)
 	o.Log.CheckpointBytes = cmp.Or(o.Log.CheckpointBytes, 4<<20)
 	o.Log.Flush = raftlog.FlushSync
-	o.Log.NoMajorityAfter = -1 // who changes metadata waits for the quorum as long as he likes
+	o.Log.NoMajorityAfter = -1 // metadata changes wait for the quorum until their context is done
 	return o
 }
 
-// Validate says what is wrong with options that have their defaults.
+// Validate checks the options. Defaults must already be applied.
 func (o Options) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -105,18 +108,18 @@ func (o Options) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	check(o.ShardsPerNode > 0 && o.ShardsPerNode <= 1024, "shards are %d, must lie in 1..1024", o.ShardsPerNode)
-	check(o.Slots > 0 && o.Slots <= image.MaxSlots, "slots are %d, must lie in 1..%d", o.Slots, image.MaxSlots)
+	check(o.ShardsPerNode > 0 && o.ShardsPerNode <= 1024, "shards per node is %d, must be in 1..1024", o.ShardsPerNode)
+	check(o.Slots > 0 && o.Slots <= image.MaxSlots, "slot count is %d, must be in 1..%d", o.Slots, image.MaxSlots)
 	check(o.ShardName == "" || image.RocketMQLegal(o.ShardName), "shard name %q must be letters, digits, \"_\" or \"-\"", o.ShardName)
-	check(o.Heartbeat > 0 && 2*o.Heartbeat <= o.Session, "the heartbeat interval is %v, must be at most half of the session time-out %v",
+	check(o.Heartbeat > 0 && 2*o.Heartbeat <= o.Session, "heartbeat interval is %v, must be at most half of the session timeout %v",
 		o.Heartbeat, o.Session)
 	return errors.Join(errs...)
 }
 
-// maxVoters is the largest metadata quorum.
+// maxVoters is the maximum size of the metadata quorum.
 const maxVoters = 5
 
-// validate says what is wrong with a config that has its defaults.
+// validate checks the config. Defaults must already be applied.
 func (c *Config) validate() error {
 	if err := c.Options.Validate(); err != nil {
 		return fmt.Errorf("metadata options: %w", err)
@@ -125,11 +128,11 @@ func (c *Config) validate() error {
 		return fmt.Errorf("node id %d is negative (node.id)", c.NodeID)
 	}
 	if n := len(c.Voters); n > maxVoters || n > 0 && n%2 == 0 {
-		return fmt.Errorf("controller.quorum.voters names %d nodes, a quorum has 1, 3 or 5", n)
+		return fmt.Errorf("controller.quorum.voters lists %d nodes, but must list 1, 3 or 5", n)
 	}
 	for i := 1; i < len(c.Voters); i++ {
 		if c.Voters[i] <= c.Voters[i-1] {
-			return fmt.Errorf("controller.quorum.voters names node %d twice, or is not in order", c.Voters[i])
+			return fmt.Errorf("controller.quorum.voters lists node %d twice or out of order", c.Voters[i])
 		}
 	}
 	return nil

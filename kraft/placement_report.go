@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Placement reports the placement as of all metadata that was committed before the call: an operator may stop a node
-// because of it. With unpinned, the moves are planned as if no shard were pinned.
+// Placement reports the replica placement, including all metadata committed before the call, because an operator may
+// stop a node based on it. With unpinned, the moves are planned as if no shard were pinned.
 func (n *Node) Placement(ctx context.Context, unpinned bool) (*placement.Report, error) {
 	if err := n.Barrier(ctx); err != nil {
 		return nil, err
@@ -87,13 +87,14 @@ func moveReport(img *image.Image, m placement.Move, bytes int64) placement.MoveR
 	return out
 }
 
-// drainWaiting says what still depends on a drained node, "" if nothing does, and whether only the operator can end it.
+// drainWaiting describes what still depends on a drained node, or returns "". It also reports whether the operator must
+// intervene.
 func (n *Node) drainWaiting(img *image.Image, id image.NodeID, r *placement.Report, routes time.Duration) (string, bool) {
 	for s := range img.Shards() {
 		_, desired := s.ReplicaOn(id)
 		planned := slices.ContainsFunc(r.Moves, func(m placement.MoveReport) bool { return m.Shard == s.Name && m.Reason == placement.Evacuate })
 		if desired && !planned && len(r.Moves) < placement.MaxReportedMoves {
-			return fmt.Sprintf("no running node has the free space for a replica of shard %s", s.Name), false
+			return fmt.Sprintf("no running node has enough free space for a replica of shard %s", s.Name), false
 		}
 	}
 	for s := range img.Shards() {
@@ -110,18 +111,17 @@ func (n *Node) drainWaiting(img *image.Image, id image.NodeID, r *placement.Repo
 	if q, known := img.Quorum(); known {
 		m, _ := q.Member(id)
 		if _, replaceable := controller.VoteSuccessor(img, id); m.Voter && replaceable {
-			return fmt.Sprintf("it votes in the metadata quorum; run duolog node drain %d to hand the vote over", id), true
+			return fmt.Sprintf("the node is a voter in the metadata quorum; run duolog node drain %d to transfer its vote", id), true
 		} else if m.Voter {
-			return fmt.Sprintf("it votes in the metadata quorum, and no running node can take the vote; start one with "+
-				"the controller role and drain again, or give the vote up with duolog quorum remove %d", id), true
+			return fmt.Sprintf("the node is a voter in the metadata quorum, and no running node can replace it; start a node with the controller role and drain again, or remove the voter with duolog quorum remove %d", id), true
 		}
 		// The log's own membership follows the image one step at a time, and the successor must catch up first.
 		if slices.Contains(n.log.Status().Voters, raftlog.ReplicaID(m.Replica)) {
-			return "its vote in the metadata quorum is being handed over", false
+			return "the node's vote in the metadata quorum is being transferred", false
 		}
 	}
 	if routes > 0 {
-		return "RocketMQ clients have yet to refresh their routes, which takes up to 30 seconds", false
+		return "RocketMQ clients have not refreshed their routes yet, which takes up to 30 seconds", false
 	}
 	return "", false
 }

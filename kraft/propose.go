@@ -11,9 +11,10 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Propose puts a command into the metadata log and returns what the controller answered: a pointer to the command's result
-// type, or an error; see controller.Propose. Topics without an id get one. When it returns an answer, Image has the change. If ctx ends
-// first the error wraps raftlog.ErrUnknownOutcome: the command may still be applied.
+// Propose appends a command to the metadata log and returns the controller's result: a pointer to the command's result
+// type, or an error; see controller.Propose. Topics without an id are assigned one. When a result is returned, Image
+// includes the change. If ctx is done first, the error wraps raftlog.ErrUnknownOutcome: the command may still be
+// applied.
 func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error) {
 	if create, ok := cmd.(*controller.CreateTopics); ok {
 		for i := range create.Topics {
@@ -38,7 +39,7 @@ func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error)
 			case <-n.ctx.Done():
 				err = raftlog.ErrClosed
 			case <-ctx.Done():
-				err = fmt.Errorf("the metadata quorum has no leader in reach: %w", context.Cause(ctx))
+				err = fmt.Errorf("the metadata quorum has no reachable leader: %w", context.Cause(ctx))
 			}
 		}
 		if err != nil {
@@ -51,8 +52,8 @@ func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error)
 	}
 }
 
-// proposeSomewhere proposes a command here or at the quorum's leader. The machine's answer is the result, also if it is an
-// error.
+// proposeOrForward proposes a command locally or forwards it to the quorum leader. An error from the state machine is
+// returned as the result.
 func (n *Node) proposeSomewhere(ctx context.Context, kind, version uint8, data []byte) (any, error) {
 	leader := n.QuorumLeader()
 	if leader == n.cfg.NodeID || n.cfg.Network == nil {
@@ -64,12 +65,12 @@ func (n *Node) proposeSomewhere(ctx context.Context, kind, version uint8, data [
 	return n.forward(ctx, leader, kind, version, data)
 }
 
-// proposeHere puts a command into the log, if this node leads the quorum.
+// proposeLocal appends a command to the log if this node leads the quorum.
 func (n *Node) proposeHere(ctx context.Context, c raftlog.Command) (any, error) {
 	for {
 		result, err := n.log.Propose(c).Wait(ctx)
 		switch {
-		case errors.Is(err, raftlog.ErrFull): // not stored: wait for room and say it again
+		case errors.Is(err, raftlog.ErrFull): // not stored: wait for capacity and retry
 			if err = n.log.WaitRoom(ctx); err == nil {
 				continue
 			}
@@ -77,13 +78,13 @@ func (n *Node) proposeHere(ctx context.Context, c raftlog.Command) (any, error) 
 		case isLogError(err):
 			return nil, err
 		case err != nil:
-			return err, nil // the machine has said so
+			return err, nil // rejected by the state machine
 		}
 		return result, nil
 	}
 }
 
-// isLogError tells errors of the log from answers of the machine.
+// isLogError distinguishes log errors from rejections by the state machine.
 func isLogError(err error) bool {
 	for _, e := range []error{raftlog.ErrNotLeader, raftlog.ErrUnknownOutcome, raftlog.ErrClosed, raftlog.ErrFailed, raftlog.ErrTooLarge} {
 		if errors.Is(err, e) {
@@ -93,7 +94,7 @@ func isLogError(err error) bool {
 	return false
 }
 
-// ReportLeader says who leads a shard in which term. A report that comes late is no error.
+// ReportLeader records a shard's leader and term. A stale report is not an error.
 func (n *Node) ReportLeader(ctx context.Context, shard image.ShardID, leader image.NodeID, term int64) error {
 	_, err := n.Propose(ctx, &controller.ReportLeader{Shard: shard, Node: leader, Term: term})
 	if errors.Is(err, controller.ErrStaleTerm) {
@@ -102,8 +103,9 @@ func (n *Node) ReportLeader(ctx context.Context, shard image.ShardID, leader ima
 	return err
 }
 
-// ReportInSync says which replicas lack what is committed in a shard that this node leads in a term; the others are in sync. A report that
-// comes late is no error, nor is one for which other nodes are too old: until they are upgraded, replicas whose nodes live count as in sync.
+// ReportInSync records the lagging replicas of a shard that this node leads in a term; the others are in sync. A stale
+// report is not an error, and neither is a feature level that is too low: until all nodes are upgraded, replicas on
+// live nodes count as in sync.
 func (n *Node) ReportInSync(ctx context.Context, shard image.ShardID, term int64, behind []uint64) error {
 	_, err := n.Propose(ctx, &controller.ReportInSync{Shard: shard, Node: n.cfg.NodeID, Term: term, Behind: behind})
 	if errors.Is(err, controller.ErrStaleTerm) || errors.Is(err, controller.ErrFeatureLevel) {
@@ -112,8 +114,8 @@ func (n *Node) ReportInSync(ctx context.Context, shard image.ShardID, term int64
 	return err
 }
 
-// AllocateProducerIDs returns a block of producer ids that nobody else gets: first, first+1, …, first+count-1. The node
-// must be registered.
+// AllocateProducerIDs returns an exclusive block of producer ids: first, first+1, …, first+count-1. The node must be
+// registered.
 func (n *Node) AllocateProducerIDs(ctx context.Context) (first int64, count int, err error) {
 	block, err := controller.Propose(ctx, n, &controller.AllocateProducerIDs{
 		Node: n.cfg.NodeID, Incarnation: n.Identity().Incarnation,

@@ -19,14 +19,14 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// wires connect the nodes of a test in one process.
+// testNetwork connects the nodes of a test in one process.
 type wires struct {
 	mu    sync.Mutex
 	ends  map[image.NodeID]*end
 	tasks sync.WaitGroup
 }
 
-// end is one node's Network.
+// endpoint is one node's Network.
 type end struct {
 	w                 *wires
 	node              image.NodeID
@@ -34,7 +34,7 @@ type end struct {
 	introduce, answer func(context.Context, []byte) ([]byte, error)
 	log               *raftlog.Log
 	cut               bool
-	hung              bool // it takes calls and answers none
+	hung              bool // accepts calls but never responds
 }
 
 func (w *wires) plug(node image.NodeID) *end {
@@ -45,7 +45,7 @@ func (w *wires) plug(node image.NodeID) *end {
 	return e
 }
 
-// reach returns the other end, nil if one of the two is cut off.
+// reach returns the other endpoint, or nil if either is disconnected.
 func (e *end) reach(to image.NodeID) *end {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
@@ -61,7 +61,7 @@ func (e *end) pull() {
 	e.cut = true
 }
 
-// hang stops a node as SIGSTOP does, as far as the others can see.
+// hang makes a node appear to its peers as if stopped by SIGSTOP.
 func (e *end) hang(hung bool) {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
@@ -88,7 +88,7 @@ func (e *end) Serve(introduce, answer func(context.Context, []byte) ([]byte, err
 	e.introduce, e.answer = introduce, answer
 }
 
-// serves returns who answers at a node, nil where nobody does.
+// serves returns a node's handlers, or nil if it is unreachable.
 func (e *end) serves(to image.NodeID) (introduce, answer func(context.Context, []byte) ([]byte, error)) {
 	other := e.reach(to)
 	if other == nil {
@@ -152,7 +152,7 @@ func (l lane) Send(to raftlog.ReplicaID, m raftlog.Message) {
 	log := other.log
 	l.w.mu.Unlock()
 	if log != nil {
-		l.w.tasks.Go(func() { _ = log.Step(frame, nil) }) // a closed log refuses it
+		l.w.tasks.Go(func() { _ = log.Step(frame, nil) }) // a closed log rejects it
 	}
 }
 
@@ -173,7 +173,7 @@ type cluster struct {
 	disks map[image.NodeID]*vfs.Fault
 	nodes map[image.NodeID]*Node
 
-	adapt func(*Config) // what is special about nodes that start; may be nil
+	adapt func(*Config) // customizes the config of starting nodes; may be nil
 }
 
 func newCluster() *cluster {
@@ -218,7 +218,7 @@ func (c *cluster) start(t *testing.T, ids ...image.NodeID) {
 	}
 }
 
-// kill cuts a node off and then ends it, so that it can tell nobody.
+// kill disconnects a node before closing it, so that it cannot notify its peers.
 func (c *cluster) kill(t *testing.T, id image.NodeID) {
 	t.Helper()
 	c.ends[id].pull()
@@ -234,7 +234,7 @@ func (c *cluster) stop(t *testing.T) {
 	c.tasks.Wait()
 }
 
-// leader waits for one, and returns it and a node that follows it.
+// leader waits for a leader, and returns it and a follower.
 func (c *cluster) leader(t *testing.T) (leader, follower *Node) {
 	t.Helper()
 	for range 1000 {
@@ -248,7 +248,7 @@ func (c *cluster) leader(t *testing.T) (leader, follower *Node) {
 		if leader != nil {
 			return leader, follower
 		}
-		<-time.After(10 * time.Millisecond) // of the bubble's time
+		<-time.After(10 * time.Millisecond) // virtual time
 	}
 	t.Fatal("nobody leads the quorum")
 	return nil, nil
@@ -269,7 +269,7 @@ func TestQuorumOfThree(t *testing.T) {
 				t.Errorf("shard %d has the replicas %v", s.ID, s.Replicas)
 			}
 		}
-		// What a follower is asked for is there when it answers, and refusals come as they are.
+		// A change proposed on a follower is in its image when the call returns, and rejections arrive unchanged.
 		must.OK(t, create(t.Context(), follower, "orders", 3))
 		if _, ok := follower.Image().Topic("orders"); !ok {
 			t.Error("the follower that was asked does not have the topic")
@@ -277,7 +277,7 @@ func TestQuorumOfThree(t *testing.T) {
 		if err := create(t.Context(), follower, "orders", 3); !errors.Is(err, controller.ErrTopicExists) {
 			t.Errorf("created again: %v", err)
 		}
-		// The quorum goes on without its leader, and hides it within three seconds.
+		// The quorum continues without its leader, and fences it within three seconds.
 		dead := leader.ID()
 		began := time.Now()
 		c.kill(t, dead)
@@ -305,7 +305,7 @@ func TestQuorumOfThree(t *testing.T) {
 	})
 }
 
-// TestTheLeaderHangs: a command that was given to it goes to the next leader, without waiting for an answer that never comes.
+// A command forwarded to a hung leader is sent to the next leader without waiting for a response.
 func TestTheLeaderHangs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
@@ -323,7 +323,7 @@ func TestTheLeaderHangs(t *testing.T) {
 	})
 }
 
-// TestQuorumStartsAgain: after the power failed everywhere all come back, without asking each other who they are.
+// After a power failure on all nodes, they restart without repeating the introductions.
 func TestQuorumStartsAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
@@ -337,7 +337,7 @@ func TestQuorumStartsAgain(t *testing.T) {
 				c.disks[id].Crash()
 				next := c.disks[id].Reboot(vfs.DropUnsynced)
 				c.ends[id].pull()
-				_ = n.Close() // the machine is off; only its goroutines end here
+				_ = n.Close() // the machine is off; this only stops its goroutines
 				c.disks[id] = next
 				delete(c.nodes, id)
 			}
@@ -350,15 +350,15 @@ func TestQuorumStartsAgain(t *testing.T) {
 	})
 }
 
-// TestANewDiskAndANewNode: a voter comes back with an empty disk, and a fourth node joins; both get what the others have, and
-// the new one can be made a voter.
+// A voter returns with an empty disk, and a fourth node joins. Both replicate the log, and the new node can become a
+// voter.
 func TestANewDiskAndANewNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
 		defer c.stop(t)
 		c.start(t, 1, 2, 3)
 		must.OK(t, create(t.Context(), c.nodes[1], "orders", 3))
-		time.Sleep(time.Second) // the quorum's members are written down
+		time.Sleep(time.Second) // until the quorum's members are recorded
 		c.kill(t, 3)
 		delete(c.disks, 3)
 		c.start(t, 3)

@@ -12,12 +12,12 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-// The quorum's leader compares the image with the plan of package placement, again and again, and proposes what is
-// missing. All state is in the image, so a new leader continues wherever the last one stopped.
+// The quorum leader repeatedly compares the image with the plan from package placement and proposes the missing moves.
+// All state is in the image, so a new leader continues where the previous one stopped.
 
-// Policy are the settings of replica placement. Those of the quorum's leader apply; see also Usage.NoBalancer.
+// Policy holds the replica placement settings. The quorum leader's policy applies; see also Usage.NoBalancer.
 type Policy struct {
-	// ReplicationFactor is the number of replicas of a shard once there are as many nodes: 3 or 5.
+	// ReplicationFactor is the number of replicas of a shard, given enough nodes: 3 or 5.
 	ReplicationFactor int
 	// Balance enables the moves that only improve the balance.
 	Balance bool
@@ -25,17 +25,17 @@ type Policy struct {
 	Interval time.Duration
 }
 
-// defaultPolicy applies where Config has none.
+// defaultPolicy applies if Config has none.
 func defaultPolicy() Policy { return Policy{ReplicationFactor: 3} }
 
-// gathering is how long a cluster that was founded by controllers waits, after its first broker has registered, for as
-// many brokers as a shard should have replicas.
+// brokerWait is how long a cluster bootstrapped by dedicated controllers waits, after its first broker registers, for
+// enough brokers to meet the replication factor.
 const gathering = 3 * time.Second
 
-// bare says that a cluster has no coordinators yet, and maybe no shards.
+// bare reports whether a cluster has no coordinator slots yet, and possibly no shards.
 func bare(img *image.Image) bool { return img.SlotShard(0) == image.NoShard }
 
-// HasShards says that the cluster has its first shards.
+// HasShards reports whether the cluster has its first shards.
 func (n *Node) HasShards() bool { return !bare(n.Image()) }
 
 // cluster is the input of the placement policy, without sizes.
@@ -48,8 +48,8 @@ func (n *Node) withPolicy(c placement.Cluster) placement.Cluster {
 	return c
 }
 
-// provide makes the required moves: it creates shards for new nodes, adds missing replicas, and empties drained and
-// removed nodes. A cluster that was founded by controllers gets its first shards and its coordinator slots here.
+// applyRequiredMoves creates shards for new nodes, adds missing replicas, and evacuates drained and removed nodes. It
+// also creates the first shards and the coordinator slots of a cluster bootstrapped by dedicated controllers.
 func (n *Node) provide(ctx context.Context) error {
 	img := n.Image()
 	c := n.cluster(img)
@@ -119,7 +119,7 @@ func dealSlots(img *image.Image) *controller.AssignSlots {
 	return cmd
 }
 
-// gathered are the nodes that wait for the first shards; none while more of them may come.
+// initialBrokers returns the brokers that get the first shards, or none while more may still register.
 func (n *Node) gathered(img *image.Image) (nodes []placement.Node) {
 	n.watching.Lock()
 	defer n.watching.Unlock()
@@ -141,8 +141,8 @@ func (n *Node) gathered(img *image.Image) (nodes []placement.Node) {
 
 // balancer paces the optional moves during one leadership of the quorum.
 type balancer struct {
-	since time.Time        // the cluster has been stable since then; zero while it is not
-	nodes []placement.Node // as they were then
+	since time.Time        // start of the stable period; zero while the cluster is unstable
+	nodes []placement.Node // the nodes at that time
 }
 
 // balance starts the next optional move when the cluster has been stable for the policy's interval.
@@ -195,8 +195,8 @@ func (n *Node) balanceOnce(ctx context.Context, img *image.Image, requested bool
 	return nil
 }
 
-// unstable says why no optional move may start; "" if one may. A move adds load and takes a replica away, which a
-// cluster that is recovering from a failure does not need.
+// unstable returns the reason why no optional move may start, or "". A move adds load and removes a replica, which
+// would harm a cluster that is recovering from a failure.
 func unstable(img *image.Image, c placement.Cluster) string {
 	if !controller.Balances(img) {
 		return "not all nodes are upgraded"

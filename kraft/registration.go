@@ -13,10 +13,10 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// ErrNotRegistered says that Register was not called, or failed.
+// ErrNotRegistered means that Register was not called, or failed.
 var ErrNotRegistered = errors.New("the node is not registered")
 
-// presence is whether clients should see this node.
+// presence is whether this node wants to be visible to clients.
 type presence uint8
 
 const (
@@ -25,8 +25,8 @@ const (
 	shown
 )
 
-// Register makes this start of the node known, fenced, with the addresses at which it is reached, and starts its
-// heartbeats. Called again it replaces the addresses.
+// Register registers this incarnation of the node, fenced, with its listener addresses, and starts its heartbeats. A
+// later call replaces the addresses.
 func (n *Node) Register(ctx context.Context, listeners []image.Listener) error {
 	ctx, done, err := n.takeTurn(ctx)
 	if err != nil {
@@ -59,8 +59,8 @@ func (n *Node) Register(ctx context.Context, listeners []image.Listener) error {
 	return nil
 }
 
-// newIncarnation writes a new one into the identity file. The node has it from then on, whether or not it gets registered: a
-// further try has to follow it.
+// newIncarnation writes a new incarnation to the identity file. The node keeps it even if the registration fails,
+// because a retry must succeed it.
 func (n *Node) newIncarnation(id Identity, register func(Identity) error) (Identity, error) {
 	incarnation, err := newID(n.cfg.Rand)
 	if err != nil {
@@ -76,15 +76,15 @@ func (n *Node) newIncarnation(id Identity, register func(Identity) error) (Ident
 	return id, nil
 }
 
-// Show lets clients see the node: it serves. The node must be registered.
+// Show unfences the node, which makes it visible to clients. The node must be registered.
 func (n *Node) Show(ctx context.Context) error {
 	if err := n.setPresence(ctx, shown); err != nil || n.cfg.Network != nil {
 		return err
 	}
-	return n.provide(ctx) // what tend does where there may be other nodes
+	return n.provide(ctx) // a node without peers runs no reconciler
 }
 
-// Hide takes the node out of what clients see, before a clean stop.
+// Hide fences the node before a clean stop.
 func (n *Node) Hide(ctx context.Context) error { return n.setPresence(ctx, hidden) }
 
 func (n *Node) setPresence(ctx context.Context, wanted presence) error {
@@ -99,12 +99,13 @@ func (n *Node) setPresence(ctx context.Context, wanted presence) error {
 	}
 	n.setStanding(identity, wanted)
 	if wanted == shown {
-		n.showUp() // or the leader, which has never heard of this start, would hide it at its next look
+		n.showUp() // otherwise the leader, without a heartbeat from this incarnation, would fence it at its next check
 	}
 	return n.fence(ctx, identity.Incarnation, wanted == hidden)
 }
 
-// takeTurn waits until nobody else changes the registration. The context it returns ends with the node, too.
+// lockRegistration waits for exclusive access to the registration. The returned context is also cancelled when the node
+// closes.
 func (n *Node) takeTurn(ctx context.Context) (_ context.Context, done func(), err error) {
 	select {
 	case n.turn <- struct{}{}:
@@ -145,7 +146,7 @@ func (n *Node) fence(ctx context.Context, incarnation image.UUID, fenced bool) e
 	return err
 }
 
-// beat sends the node's heartbeats to the quorum's leader, and shortens the log. It ends with the node.
+// runHeartbeats sends heartbeats to the quorum leader and truncates the log, until the node closes.
 func (n *Node) beat() {
 	ticker := time.NewTicker(n.cfg.Options.Heartbeat)
 	defer ticker.Stop()
@@ -154,19 +155,19 @@ func (n *Node) beat() {
 		select {
 		case <-n.ctx.Done():
 			return
-		case <-changed: // the new leader hears of this node at once
+		case <-changed: // notify the new leader immediately
 			n.showUp()
 			continue
 		case <-ticker.C:
 		}
 		n.showUp()
 		if err := n.log.Compact(n.log.Status().Checkpoint); err != nil {
-			n.cfg.Logger.Warn("the metadata log can't be shortened", "err", err)
+			n.cfg.Logger.Warn("failed to truncate the metadata log", "err", err)
 		}
 	}
 }
 
-// lead is what this node does while it leads the quorum.
+// lead runs the quorum leader's tasks.
 func (n *Node) lead(ctx context.Context, _ raftlog.Term) {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { n.watchNodes(ctx) })
@@ -176,8 +177,8 @@ func (n *Node) lead(ctx context.Context, _ raftlog.Term) {
 	tasks.Wait()
 }
 
-// watchNodes hides the nodes that are not heard of. A leader that is new, or whose process stood still, has heard of nobody lately: that is
-// no news of them.
+// watchNodes fences nodes whose sessions expire. A leader that is new, or whose process was paused, has received no
+// recent heartbeats, so it restarts all sessions.
 func (n *Node) watchNodes(ctx context.Context) {
 	startOver := func() {
 		n.watching.Lock()
@@ -195,16 +196,16 @@ func (n *Node) watchNodes(ctx context.Context) {
 	}
 }
 
-// uptime is the clock of heartbeats.
+// uptime is the monotonic clock for heartbeats.
 func (n *Node) uptime() time.Duration { return time.Since(n.began) }
 
-// ownBeat is what this node says of itself.
+// ownHeartbeat returns this node's heartbeat.
 func (n *Node) ownBeat() beat {
 	identity, wanted := n.standing()
 	return beat{Node: n.cfg.NodeID, Incarnation: identity.Incarnation, Shown: wanted == shown}
 }
 
-// showUp tells the quorum's leader that this node is alive. A beat that is lost is followed by others.
+// sendHeartbeat sends one heartbeat to the quorum leader. A lost heartbeat is not retried.
 func (n *Node) showUp() {
 	leader := n.QuorumLeader()
 	if leader == image.NoNode || leader == n.cfg.NodeID {
@@ -214,14 +215,14 @@ func (n *Node) showUp() {
 	defer cancel()
 	own := n.ownBeat()
 	if _, err := n.cfg.Network.Call(ctx, leader, own.encode()); err != nil {
-		n.cfg.Logger.Debug("no heartbeat to the quorum's leader", "leader", leader, "err", err)
+		n.cfg.Logger.Debug("heartbeat to quorum leader failed", "leader", leader, "err", err)
 		return
 	}
 	n.answered.Store(int64(n.uptime()))
 }
 
-// InTouch says whether this node leads the metadata quorum or its leader answers. A node that never votes has no other way to notice
-// that there is none: it stands for no election.
+// QuorumReachable reports whether this node leads the metadata quorum or gets responses from its leader. A non-voter
+// has no other way to detect a lost leader, because it never starts an election.
 func (n *Node) InTouch() bool {
 	switch n.QuorumLeader() {
 	case image.NoNode:
@@ -233,7 +234,7 @@ func (n *Node) InTouch() bool {
 	}
 }
 
-// answerBeat takes another node's heartbeat.
+// handleHeartbeat handles another node's heartbeat.
 func (n *Node) answerBeat(data []byte) ([]byte, error) {
 	b, err := decodeBeat(data)
 	if err != nil {
@@ -244,7 +245,7 @@ func (n *Node) answerBeat(data []byte) ([]byte, error) {
 	}
 	known, ok := n.Image().Node(b.Node)
 	if !ok || known.Incarnation != b.Incarnation {
-		return nil, fmt.Errorf("this start of node %d is not registered, or a newer one is", b.Node)
+		return nil, fmt.Errorf("this incarnation of node %d is not registered, or has been superseded", b.Node)
 	}
 	n.watching.Lock()
 	n.watch.touch(b.Node, b.Incarnation, n.uptime())
@@ -253,7 +254,7 @@ func (n *Node) answerBeat(data []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// unfence shows a node that serves and was hidden all the same, because it was not heard of for a while.
+// unfence unfences a serving node that was fenced because its session expired.
 func (n *Node) unfence(ctx context.Context, b *beat) {
 	if known, ok := n.Image().Node(b.Node); !b.Shown || !ok || !known.Fenced || known.Incarnation != b.Incarnation {
 		return
@@ -261,11 +262,11 @@ func (n *Node) unfence(ctx context.Context, b *beat) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Options.Session)
 	defer cancel()
 	if err := n.proposeFence(ctx, &controller.FenceNode{Node: b.Node, Incarnation: b.Incarnation, Fenced: false}); err != nil {
-		n.cfg.Logger.Warn("a node can't be shown to clients", "node", b.Node, "err", err)
+		n.cfg.Logger.Warn("failed to unfence node", "node", b.Node, "err", err)
 	}
 }
 
-// mind does what a heartbeat means to the quorum's leader: this node is alive, and who was not heard of is fenced.
+// checkSessions renews the quorum leader's own session and fences the nodes whose sessions have expired.
 func (n *Node) mind(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Options.Session)
 	defer cancel()
@@ -278,12 +279,13 @@ func (n *Node) mind(ctx context.Context) {
 	for _, fence := range lapsed {
 		n.cfg.Logger.Warn("fencing node: no heartbeat within the session timeout", "node", fence.Node, "session", n.cfg.Options.Session)
 		if err := n.proposeFence(ctx, fence); err != nil {
-			n.cfg.Logger.Warn("a node can't be hidden from clients", "node", fence.Node, "err", err)
+			n.cfg.Logger.Warn("failed to fence node", "node", fence.Node, "err", err)
 		}
 	}
 }
 
-// proposeFence proposes what follows from heartbeats, which only the leader has heard: another one would know better.
+// proposeFence proposes a fencing change without forwarding it. The decision rests on the heartbeats that this leader
+// received, and a new leader has better information.
 func (n *Node) proposeFence(ctx context.Context, f *controller.FenceNode) error {
 	kind, version, data := controller.EncodeCommand(f)
 	result, err := n.proposeHere(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// openRepaired opens the metadata log, and repairs it from other nodes for as long as it is corrupt.
+// openRepaired opens the metadata log, repairing it from other nodes until it is no longer corrupt.
 func openRepaired(ctx context.Context, config raftlog.Config) (*raftlog.Log, error) {
 	for {
 		log, corrupt := raftlog.Open(config)

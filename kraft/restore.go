@@ -11,25 +11,25 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Files of a backup and of a directory that was made of one.
+// Marker files of a backup and of a restored data directory.
 const (
-	// BackupFile says what a directory with a backup has.
+	// BackupFile is the manifest of a backup directory.
 	BackupFile = "backup.json"
-	// RestoredFile is in a data directory that was restored, until its first start has looked at what does not fit together.
+	// RestoredFile marks a restored data directory until its first start has reconciled the shards.
 	RestoredFile = "restored"
 )
 
-// ErrBackup says that a directory is no node's: it has a backup.
+// ErrBackup means that a directory holds a backup, not a node's data.
 var ErrBackup = errors.New("the directory holds a backup")
 
-// Restoration makes the data directory of a lone node of a cluster's metadata. The node has a replica of every shard, which is the only
-// one. Other nodes join it with empty directories, and get replicas as those of any cluster do.
+// Restoration creates a single node's data directory from a cluster's metadata. The node holds the only replica of
+// every shard. Other nodes join it with empty directories and receive replicas as in any cluster.
 type Restoration struct {
 	FS        vfs.FS
 	From      string // the metadata log of a backup
 	Dir       string // the data directory
 	Node      image.NodeID
-	ClusterID string // "": as it was
+	ClusterID string // "": keep the backup's id
 	Rand      io.Reader
 
 	img      *image.Image
@@ -46,7 +46,7 @@ type RestoredShard struct {
 	Term    raftlog.Term // the highest that clients have seen
 }
 
-// Read reads the metadata and says which shards they need.
+// Read reads the metadata and returns the shards that it requires.
 func (r *Restoration) Read() ([]RestoredShard, error) {
 	m := newMachine()
 	c := &savedImage{fs: r.FS, dir: r.From}
@@ -55,7 +55,7 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 	}
 	cluster, ok := m.img.Cluster()
 	if !ok {
-		return nil, fmt.Errorf("%s: the backup has no cluster's metadata", r.From)
+		return nil, fmt.Errorf("%s: the backup contains no cluster metadata", r.From)
 	}
 	var err error
 	if r.identity, err = r.identify(m.img); err != nil {
@@ -86,7 +86,7 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 	return shards, nil
 }
 
-// identify makes the new directory's identity. Its replica of the metadata log has an id that none has had.
+// identify creates the new directory's identity, with a metadata replica id that was never used.
 func (r *Restoration) identify(img *image.Image) (id Identity, err error) {
 	id = Identity{ClusterID: r.ClusterID, NodeID: r.Node, MetadataReplica: 2}
 	if id.ClusterID == "" {
@@ -99,7 +99,8 @@ func (r *Restoration) identify(img *image.Image) (id Identity, err error) {
 	return id, err
 }
 
-// alone takes the other nodes away, and what was set on single nodes, such as addresses.
+// singleNodeRecords removes all nodes and their per-node settings, such as addresses, and makes this node the only
+// voter.
 func (r *Restoration) alone(img *image.Image) (changes []image.Record) {
 	for n := range img.Nodes() {
 		changes = append(changes, image.RemoveNode(n.ID), image.RemoveSettings(n.ID))
@@ -108,7 +109,7 @@ func (r *Restoration) alone(img *image.Image) (changes []image.Record) {
 	return append(changes, &image.Quorum{Next: member.Replica + 1, Members: []image.Member{member}})
 }
 
-// Write makes the metadata log and then, when all else is there, the identity file, without which no node starts.
+// Write creates the metadata log and, last, the identity file, without which no node starts.
 func (r *Restoration) Write() error {
 	m := newMachine()
 	m.img = r.img
@@ -129,7 +130,7 @@ func (r *Restoration) Write() error {
 	return writeIdentity(r.FS, r.Dir, r.identity)
 }
 
-// Cluster is the id that the restored cluster has.
+// Cluster returns the id of the restored cluster.
 func (r *Restoration) Cluster() string { return r.identity.ClusterID }
 
 // savedImage is a checkpoint in a directory that no node uses.

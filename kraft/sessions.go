@@ -7,15 +7,15 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// sessions is when the quorum's leader heard of each node. It is soft state: heartbeats don't go into the log, only what
-// follows from their absence does, and a new leader gives every node a whole session. It reads no clock: the callers say
-// what time it is, as time passed since a moment of their choice.
+// sessions tracks each node's last heartbeat on the quorum leader. It is soft state: heartbeats are not logged, only
+// the resulting fencing is, and a new leader gives every node a full session. It reads no clock: callers pass the time
+// as a duration since an origin of their choice.
 //
 // It is not safe for concurrent use.
 type sessions struct {
 	timeout time.Duration
 	heard   map[image.NodeID]contact
-	since   time.Duration // when this replica began to lead: who was not heard of yet counts as heard of then
+	since   time.Duration // when this replica became leader; counts as the last heartbeat of nodes without one
 }
 
 type contact struct {
@@ -23,17 +23,17 @@ type contact struct {
 	at          time.Duration
 }
 
-// lead starts over: whatever was heard before is forgotten.
+// lead resets all sessions at the start of a leadership.
 func (s *sessions) lead(now time.Duration) {
 	s.heard, s.since = map[image.NodeID]contact{}, now
 }
 
-// touch notes a heartbeat. One of an older incarnation than the registered one must not come here.
+// touch records a heartbeat. The caller must drop heartbeats of incarnations older than the registered one.
 func (s *sessions) touch(id image.NodeID, incarnation image.UUID, now time.Duration) {
 	s.heard[id] = contact{incarnation, now}
 }
 
-// lapsed returns the commands that fence the nodes whose session is over.
+// expired returns the commands that fence the nodes whose sessions have expired.
 func (s *sessions) lapsed(img *image.Image, now time.Duration) (fence []*controller.FenceNode) {
 	for n := range img.Nodes() {
 		if !n.Fenced && !s.alive(n, now) {
@@ -43,7 +43,7 @@ func (s *sessions) lapsed(img *image.Image, now time.Duration) (fence []*control
 	return fence
 }
 
-// alive says whether this incarnation of a node was heard of within the session time-out.
+// alive reports whether this incarnation of a node sent a heartbeat within the session timeout.
 func (s *sessions) alive(n *image.Node, now time.Duration) bool {
 	last := s.since
 	if c, ok := s.heard[n.ID]; ok && c.incarnation == n.Incarnation {

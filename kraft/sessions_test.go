@@ -32,12 +32,12 @@ func TestSessions(t *testing.T) {
 	}
 	s.lead(100 * time.Second)
 	expect(100 * time.Second)
-	expect(108 * time.Second) // nobody was heard of, but a new leader gives everybody a session
+	expect(108 * time.Second) // no heartbeats yet, but a new leader gives every node a full session
 	expect(109*time.Second, 1, 2)
 	s.touch(1, inc(1), 108*time.Second)
 	expect(109*time.Second, 2)
 	expect(117*time.Second, 1, 2)
-	s.touch(2, inc(9), 116*time.Second) // a heartbeat of another incarnation is not this one's
+	s.touch(2, inc(9), 116*time.Second) // a heartbeat of another incarnation does not count
 	s.touch(1, inc(1), 116*time.Second)
 	expect(117*time.Second, 2)
 	s.lead(200 * time.Second)

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 )
 
-// Quorum is how the metadata quorum stands.
+// Quorum is the status of the metadata quorum.
 type Quorum struct {
 	Leader image.NodeID // image.NoNode: none is known
 	Term   raftlog.Term
@@ -27,8 +27,8 @@ type Quorum struct {
 type Member struct {
 	Node   image.NodeID
 	Voter  bool
-	Last   raftlog.Index // 0: not known
-	Active bool          // heard of lately
+	Last   raftlog.Index // 0: unknown
+	Active bool          // responded recently
 }
 
 // Quorum returns the leader's view of the quorum. If no leader responds, it returns this node's view, without a leader.
@@ -184,7 +184,7 @@ func decodeQuorum(b []byte) (Quorum, error) {
 		})
 	}
 	if err := r.Close(); err != nil {
-		return Quorum{}, fmt.Errorf("how the quorum stands: %w", err)
+		return Quorum{}, fmt.Errorf("decoding quorum status: %w", err)
 	}
 	return q, nil
 }

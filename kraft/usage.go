@@ -20,14 +20,14 @@ type Usage struct {
 	// NoBalancer is set if this node's settings disable the balancer. One such node stops it for the whole cluster, so
 	// that the setting does not depend on which node leads the quorum.
 	NoBalancer bool `json:"noBalancer"`
-	// Routes says for how much longer clients may use a route to a node that this node has given them.
+	// Routes is how much longer clients may use the routes to each node that this node has given them.
 	Routes map[image.NodeID]time.Duration `json:"routes"`
 }
 
-// usageTimeout bounds the wait for a node that hangs.
+// usageTimeout limits the wait for a hung node.
 const usageTimeout = time.Second
 
-// usages are those of the nodes that responded.
+// usages holds the usage of the nodes that responded.
 type usages map[image.NodeID]Usage
 
 func (n *Node) ownUsage() Usage {
@@ -90,7 +90,7 @@ func (all usages) balancer() bool {
 	return true
 }
 
-// routesTo is for how much longer any client may use a route to a node.
+// routesTo returns how much longer any client may use a cached route to a node.
 func (all usages) routesTo(node image.NodeID) (longest time.Duration) {
 	for _, u := range all {
 		longest = max(longest, u.Routes[node])

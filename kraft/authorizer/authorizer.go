@@ -12,14 +12,14 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Options are what an Authorizer needs; zero values mean the defaults.
+// Options holds an Authorizer's dependencies. Zero values select the defaults.
 type Options struct {
 	Now     func() time.Time
 	Logger  *slog.Logger
 	Metrics *metrics.Registry
 }
 
-// Authorizer is what the fronts ask. It is safe for concurrent use.
+// Authorizer authorizes requests for the fronts. It is safe for concurrent use.
 type Authorizer struct {
 	settings atomic.Pointer[Settings]
 	now      func() time.Time
@@ -28,16 +28,16 @@ type Authorizer struct {
 
 	seed    maphash.Seed
 	limits  [auditLines]loglimit.Limit // by hash of the principal
-	changes [auditLines]loglimit.Limit // of lines about changes
+	changes [auditLines]loglimit.Limit // the same, for audit lines about changes
 }
 
-// auditLines bounds the lines of a second: each principal has one, which it may have to share.
+// auditLines limits the denials logged per second: each principal hashes to one of these slots.
 const auditLines = 32
 
-// changeLines is how many changes of a principal are logged in a second. A script makes many, and each of them matters.
+// changeLines is how many changes of a principal are logged per second. A script makes many, and each of them matters.
 const changeLines = 100
 
-// New makes an authorizer that is off.
+// New returns a disabled authorizer.
 func New(o Options) *Authorizer {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -46,23 +46,23 @@ func New(o Options) *Authorizer {
 		o.Logger = slog.Default()
 	}
 	a := &Authorizer{now: o.Now, log: o.Logger, seed: maphash.MakeSeed()}
-	a.refusals = o.Metrics.Counters("duolog_authorization_refusals_total", "What clients wanted to do and may not.", "listener", "operation", "resource")
+	a.refusals = o.Metrics.Counters("duolog_authorization_refusals_total", "Denied client operations.", "listener", "operation", "resource")
 	a.settings.Store(&Settings{})
 	return a
 }
 
-// Configure sets what holds from now on.
+// Configure replaces the settings.
 func (a *Authorizer) Configure(s Settings) { a.settings.Store(&s) }
 
-// Settings are what holds now.
+// Settings returns the current settings.
 func (a *Authorizer) Settings() *Settings { return a.settings.Load() }
 
-// May says whether a client may do something with a resource, and makes a note of it if not.
+// Authorize reports whether a client is allowed an operation on a resource, and records a denial.
 func (a *Authorizer) May(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
 	return a.Ask(img, c, o, t, name).Allowed
 }
 
-// Ask is May with the reason.
+// AuthorizeWithReason is like Authorize but returns the full decision.
 func (a *Authorizer) Ask(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) Decision {
 	d := a.Settings().Decide(img, c, o, t, name)
 	if !d.Allowed {
@@ -71,7 +71,7 @@ func (a *Authorizer) Ask(img *image.Image, c Client, o image.Operation, t image.
 	return d
 }
 
-// MayAny says so for any resource of a kind.
+// AuthorizeAny is like Authorize for at least one resource of a type.
 func (a *Authorizer) MayAny(img *image.Image, c Client, o image.Operation, t image.ResourceType) bool {
 	d := a.Settings().DecideAny(img, c, o, t)
 	if !d.Allowed {
@@ -80,24 +80,26 @@ func (a *Authorizer) MayAny(img *image.Image, c Client, o image.Operation, t ima
 	return d.Allowed
 }
 
-// Sees says whether a client may do something, for lists from which the rest is left out: nobody has asked for that, so it is no refusal.
+// AuthorizeSilently is like Authorize but records no denial. It is for filtering listings, where the client did not
+// request the resource.
 func (a *Authorizer) Sees(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
 	return a.Settings().Decide(img, c, o, t, name).Allowed
 }
 
-// Changes notes that a client asks for a change of the cluster, and the decision that allows it, where permissions are on.
+// AuditChange logs a client's request to change the cluster and the decision that allowed it, if authorization is
+// enabled.
 func (a *Authorizer) Changes(c Client, request, about string, granted Decision) {
 	if !a.Settings().On {
 		return
 	}
 	limit := &a.changes[maphash.String(a.seed, c.Principal)%auditLines]
 	if skipped, ok := limit.AllowUpTo(a.now(), changeLines); ok {
-		a.log.Info("a client changes the cluster", "principal", c.Principal, "client", c.Address, "listener", c.Listener, "request", request,
-			"about", text.Short(about, text.MaxName), "why", granted.String(), "not_told_since_last_line", skipped)
+		a.log.Info("cluster change authorized", "principal", c.Principal, "client", c.Address, "listener", c.Listener, "request", request,
+			"about", text.Short(about, text.MaxName), "why", granted.String(), "suppressed_since_last_line", skipped)
 	}
 }
 
-// refused counts a refusal, and logs it unless the principal has had its line of this second.
+// recordDenial counts a denial, and logs it unless the principal has already had a log line in this second.
 func (a *Authorizer) refused(c Client, o image.Operation, t image.ResourceType, name string, d Decision) {
 	a.refusals.With(c.Listener, o.String(), t.String()).Inc()
 	limit := &a.limits[maphash.String(a.seed, c.Principal)%auditLines]
@@ -105,6 +107,6 @@ func (a *Authorizer) refused(c Client, o image.Operation, t image.ResourceType, 
 	if !ok {
 		return
 	}
-	a.log.Warn("a client may not do what it wants", "principal", c.Principal, "client", c.Address, "listener", c.Listener, "operation", o.String(),
-		"resource", t.String(), "name", text.Short(name, text.MaxName), "why", d.String(), "refused_since_last_line", skipped)
+	a.log.Warn("authorization denied", "principal", c.Principal, "client", c.Address, "listener", c.Listener, "operation", o.String(),
+		"resource", t.String(), "name", text.Short(name, text.MaxName), "why", d.String(), "denied_since_last_line", skipped)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// TestRefusalsAreNoted: each is counted, and logged at a bounded rate; what is only left out of a list is no refusal.
+// Every denial is counted, and logged at a limited rate. Filtering a listing records no denial.
 func TestRefusalsAreNoted(t *testing.T) {
 	var log bytes.Buffer
 	now := time.Unix(1000, 0)

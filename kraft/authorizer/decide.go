@@ -8,41 +8,41 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Client is who wants something.
+// Client is the subject of an authorization check.
 type Client struct {
 	Principal string // User:alice
 	Address   netip.Addr
-	Listener  string // by which it came in
+	Listener  string // the listener that accepted the connection
 }
 
-// Settings are what a node's settings say.
+// Settings are the node's authorization settings.
 type Settings struct {
-	On         bool     // else everybody may do everything
-	SuperUsers []string // principals that may do everything (super.users)
-	// AllowWithoutRules lets everybody do everything with a resource that no rule is about (allow.everyone.if.no.acl.found).
+	On         bool     // if false, every operation is allowed
+	SuperUsers []string // principals with full access (super.users)
+	// AllowWithoutRules allows every operation on a resource without ACLs (allow.everyone.if.no.acl.found).
 	AllowWithoutRules bool
 }
 
-// Decision is whether a client may do something, and why.
+// Decision is the result of an authorization check, with its reason.
 type Decision struct {
 	Allowed bool
-	rules   *image.Rules // that have the one that decided; nil if none did
+	rules   *image.Rules // the rule set that contains the deciding rule; nil if no rule decided
 	rule    *image.Rule
-	why     string // if there is no rule
+	why     string // the reason, if no rule decided
 }
 
-// Reasons that are no rules.
+// Reasons for decisions that no rule made.
 const (
-	isOff          = "permissions are off, because authorizer.class.name is not set"
-	isSuper        = "the user is one of super.users"
-	noRulesAllowed = "no rule is about the resource, and allow.everyone.if.no.acl.found is true"
-	noRules        = "no rule is about the resource"
-	noneAllows     = "no rule about the resource allows it"
-	someAllowed    = "it is allowed with some resource of this kind"
-	noneAllowed    = "it is allowed with no resource of this kind"
+	isOff          = "authorization is disabled because authorizer.class.name is not set"
+	isSuper        = "the user is in super.users"
+	noRulesAllowed = "no ACL matches the resource, and allow.everyone.if.no.acl.found is true"
+	noRules        = "no ACL matches the resource"
+	noneAllows     = "no ACL on the resource allows the operation"
+	someAllowed    = "the operation is allowed on at least one resource of this type"
+	noneAllowed    = "the operation is not allowed on any resource of this type"
 )
 
-// Rule is the rule that decided; false if none did.
+// Rule returns the deciding rule, or false if no rule decided.
 func (d Decision) Rule() (image.ACL, bool) {
 	if d.rule == nil {
 		return image.ACL{}, false
@@ -50,7 +50,7 @@ func (d Decision) Rule() (image.ACL, bool) {
 	return image.ACL{Pattern: d.rules.Pattern, Rule: *d.rule}, true
 }
 
-// String says why, in words.
+// String describes the reason.
 func (d Decision) String() string {
 	if rule, ok := d.Rule(); ok {
 		return "rule: " + rule.String()
@@ -58,7 +58,8 @@ func (d Decision) String() string {
 	return d.why
 }
 
-// Decide says whether a client may do something with a resource. A rule that denies wins (StandardAuthorizerData.authorize).
+// Decide evaluates whether a client is allowed an operation on a resource. A deny rule takes precedence
+// (StandardAuthorizerData.authorize).
 func (s *Settings) Decide(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) Decision {
 	if d, certain := s.withoutRules(c); certain {
 		return d
@@ -95,7 +96,7 @@ func (s *Settings) withoutRules(c Client) (d Decision, certain bool) {
 	return d, false
 }
 
-// concerns says whether a rule is about a client.
+// matchesClient reports whether a rule applies to a client.
 func concerns(r *image.Rule, c Client) bool {
 	if r.Principal != c.Principal && r.Principal != image.AnyPrincipal {
 		return false
@@ -107,7 +108,8 @@ func concerns(r *image.Rule, c Client) bool {
 	return ok && hosts.Contains(c.Address.Unmap().WithZone(""))
 }
 
-// covers says whether a rule is about an operation. Who may do something may also look at it; who may not may still be allowed to look.
+// covers reports whether a rule applies to an operation. Allowing an operation implies allowing its describe operation;
+// denying it does not deny describe.
 func covers(r *image.Rule, o image.Operation) bool {
 	if r.Operation == o || r.Operation == image.All {
 		return true
@@ -124,13 +126,13 @@ func covers(r *image.Rule, o image.Operation) bool {
 	return false
 }
 
-// DecideAny says whether a client may do something with any resource of a kind at all (Authorizer.authorizeByResourceType): an idempotent producer
-// gets its id before it says what it writes to.
+// DecideAny evaluates whether a client is allowed an operation on at least one resource of a type
+// (Authorizer.authorizeByResourceType). An idempotent producer requests its id before it names a topic.
 func (s *Settings) DecideAny(img *image.Image, c Client, o image.Operation, t image.ResourceType) Decision {
 	if d, certain := s.withoutRules(c); certain {
 		return d
 	}
-	if s.AllowWithoutRules { // there are names that no rule is about, unless one is about all
+	if s.AllowWithoutRules { // some name has no ACLs, unless there is a wildcard ACL
 		if d := s.Decide(img, c, o, t, "hardcode"); d.Allowed {
 			return d
 		}
@@ -162,10 +164,10 @@ func (s *Settings) DecideAny(img *image.Image, c Client, o image.Operation, t im
 	return Decision{why: noneAllowed}
 }
 
-// dominated says whether all that a pattern allows is denied.
+// dominated reports whether everything that a pattern allows is also denied.
 func dominated(p image.Pattern, denied map[image.Pattern]bool) bool {
 	if p.Match == image.Literal && p.Name == image.Wildcard {
-		return false // of all names, one is always left
+		return false // specific denials cannot cover all names
 	}
 	if denied[p] {
 		return true
@@ -178,7 +180,7 @@ func dominated(p image.Pattern, denied map[image.Pattern]bool) bool {
 	return false
 }
 
-// operationsOf are those that can be done with each kind of resources (AclEntry.supportedOperations).
+// operationsOf lists the operations that each resource type supports (AclEntry.supportedOperations).
 var operationsOf = map[image.ResourceType][]image.Operation{
 	image.TopicResource: {image.Read, image.Write, image.Create, image.Delete, image.Alter, image.DescribeOp, image.DescribeConfigs, image.AlterConfigs},
 	image.GroupResource: {image.Read, image.Delete, image.DescribeOp, image.DescribeConfigs, image.AlterConfigs},
@@ -186,7 +188,7 @@ var operationsOf = map[image.ResourceType][]image.Operation{
 		image.IdempotentWrite},
 }
 
-// Operations are what a client may do with a resource, as bits by the operations' numbers.
+// Operations returns a client's authorized operations on a resource, as a bit set indexed by operation code.
 func (s *Settings) Operations(img *image.Image, c Client, t image.ResourceType, name string) (bits int32) {
 	for _, o := range operationsOf[t] {
 		if s.Decide(img, c, o, t, name).Allowed {
@@ -196,7 +198,7 @@ func (s *Settings) Operations(img *image.Image, c Client, t image.ResourceType, 
 	return bits
 }
 
-// ParsePrincipals reads a list of principals as super.users has it, separated by semicolons.
+// ParsePrincipals parses a semicolon-separated list of principals, as in super.users.
 func ParsePrincipals(list string) (principals []string) {
 	for p := range strings.SplitSeq(list, ";") {
 		if p = strings.TrimSpace(p); p != "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// plain decides as the manual says it, by a look at every rule.
+// plain is a reference evaluator that checks every rule, as documented.
 func plain(rules []image.ACL, s *Settings, c Client, o image.Operation, t image.ResourceType, name string) bool {
 	implied := map[image.Operation][]image.Operation{
 		image.DescribeOp: {image.Read, image.Write, image.Delete, image.Alter}, image.DescribeConfigs: {image.AlterConfigs},
@@ -41,7 +41,8 @@ func plain(rules []image.ACL, s *Settings, c Client, o image.Operation, t image.
 	return allowed || !about && s.AllowWithoutRules
 }
 
-// names are all words of up to four letters. Rules use the first two letters alone, so that there is always a name that none of them is about.
+// names returns all words of up to four letters. Rules use only the first two letters, so that there is always a name
+// that no rule matches.
 func names() (all []string) {
 	last := []string{""}
 	for range 4 {
@@ -54,7 +55,7 @@ func names() (all []string) {
 	return all
 }
 
-// TestAgainstPlainEvaluator plays random rules.
+// TestAgainstPlainEvaluator compares decisions on random rules with the reference evaluator.
 func TestAgainstPlainEvaluator(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	pick := func(words ...string) string { return words[rng.IntN(len(words))] }

@@ -1,12 +1,13 @@
-// Package authorizer decides whether a client may do something, by the rules of the metadata (Kafka's ACLs) and a node's settings. There is one
-// for every listener of a node, whatever its protocol: the fronts ask it, and find the code with which they refuse.
+// Package authorizer authorizes client operations against the ACLs in the metadata and the node's settings. One
+// Authorizer serves all listeners of a node, whatever their protocol. The fronts call it and map a denial to their own
+// error codes.
 //
 //	a := authorizer.New(authorizer.Options{Logger: log, Metrics: metrics})
 //	a.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:admin"}})
-//	if !a.May(img, client, image.Read, image.TopicResource, "orders") { … }
+//	if !a.Authorize(img, client, image.Read, image.TopicResource, "orders") { … }
 //
-// A rule that denies wins over all that allow; without any that allows, a client may not. Refusals are counted, and logged with who, from where,
-// by which listener and why, at a bounded rate.
+// A deny rule overrides all allow rules, and without an allow rule the operation is denied. Denials are counted, and
+// logged at a limited rate with the principal, address, listener and reason.
 //
-// Decide is pure, so that tools can explain what a node would do.
+// Decide is pure, so that tools can explain a node's decision.
 package authorizer

@@ -9,23 +9,23 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// CreateACLs adds rules about who may do what, each for itself. One that is there already stays. Its result is *AlterConfigsResult, with an
-// outcome for each rule.
+// CreateACLs adds ACL rules, each independently. Adding an existing rule has no effect. Its result is
+// *AlterConfigsResult, with one outcome per rule.
 type CreateACLs struct{ ACLs []image.ACL }
 
-// DeleteACLs removes the rules that filters match. Its result is *DeleteACLsResult.
+// DeleteACLs removes the rules that match the filters. Its result is *DeleteACLsResult.
 type DeleteACLs struct{ Filters []ACLFilter }
 
-// DeleteACLsResult has an answer for each filter, in order.
+// DeleteACLsResult has one result per filter, in order.
 type DeleteACLsResult struct{ Filters []DeletedACLs }
 
-// DeletedACLs is what a filter has matched.
+// DeletedACLs lists the rules that a filter matched.
 type DeletedACLs struct {
 	ACLs []image.ACL
 	Err  error
 }
 
-// ACLFilter matches rules. Numbers may be those that stand for any; nil texts do.
+// ACLFilter matches rules. The Any constants and nil strings match everything.
 type ACLFilter struct {
 	Type            image.ResourceType
 	Match           image.PatternType
@@ -35,16 +35,16 @@ type ACLFilter struct {
 	Permission      image.Permission
 }
 
-// Bounds of one command.
+// Limits of one command.
 const (
 	MaxACLsPerCommand    = 10_000
 	MaxFiltersPerCommand = 1000
 )
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*CreateACLs) Kind() Kind { return KindCreateACLs }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*DeleteACLs) Kind() Kind { return KindDeleteACLs }
 
 func (c *CreateACLs) encode(w *enc.Writer) {
@@ -103,7 +103,7 @@ func (c *CreateACLs) decide(d *draft) any {
 	return result
 }
 
-// addRule puts a rule among those about its pattern.
+// addRule adds a rule to the rule set of its pattern.
 func addRule(d *draft, a *image.ACL) error {
 	if err := CheckACL(a); err != nil {
 		return err
@@ -117,41 +117,41 @@ func addRule(d *draft, a *image.ACL) error {
 	case found:
 		return nil
 	case len(next.Rules) >= image.MaxRules:
-		return refuse(ErrInvalidRequest, "there are %d rules about %v %s already, which is the limit", len(next.Rules), a.Type, quoted(a.Name))
+		return refuse(ErrInvalidRequest, "the limit of %d ACLs on %v %s is reached", len(next.Rules), a.Type, quoted(a.Name))
 	}
 	next.Rules = slices.Insert(next.Rules, at, a.Rule)
 	d.put(next)
 	return nil
 }
 
-// CheckACL refuses a rule that would mean nothing (AclControlManager.validateNewAcl, AclApis).
+// CheckACL rejects an invalid rule (AclControlManager.validateNewAcl, AclApis).
 func CheckACL(a *image.ACL) error {
 	switch {
 	case a.Type < image.TopicResource || a.Type > image.UserResource:
-		return refuse(ErrInvalidRequest, "%v is no kind of resource that a rule can be about", a.Type)
+		return refuse(ErrInvalidRequest, "%v is not a valid resource type for an ACL", a.Type)
 	case a.Match != image.Literal && a.Match != image.Prefixed:
-		return refuse(ErrInvalidRequest, "a rule's pattern is literal or prefixed, not %v", a.Match)
+		return refuse(ErrInvalidRequest, "ACL pattern type must be literal or prefixed, not %v", a.Match)
 	case a.Operation < image.All || a.Operation > image.TwoPhaseCommit:
-		return refuse(ErrInvalidRequest, "%v is no operation that a rule can be about", a.Operation)
+		return refuse(ErrInvalidRequest, "%v is not a valid operation for an ACL", a.Operation)
 	case a.Permission != image.Allow && a.Permission != image.Deny:
-		return refuse(ErrInvalidRequest, "a rule allows or denies, %v is neither", a.Permission)
+		return refuse(ErrInvalidRequest, "ACL permission must be allow or deny, not %v", a.Permission)
 	case a.Name == "" || len(a.Name) > image.MaxNameBytes:
-		return refuse(ErrInvalidRequest, "the name of a rule's resource has 1 to %d bytes, this one has %d", image.MaxNameBytes, len(a.Name))
+		return refuse(ErrInvalidRequest, "ACL resource name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(a.Name))
 	case a.Type == image.ClusterResource && a.Name != image.ClusterName:
-		return refuse(ErrInvalidRequest, "the cluster's name in rules is %s, not %s", image.ClusterName, quoted(a.Name))
+		return refuse(ErrInvalidRequest, "the cluster resource must be named %s, not %s", image.ClusterName, quoted(a.Name))
 	case !strings.Contains(a.Principal, ":"):
-		return refuse(ErrInvalidRequest, "%s is no principal: it has to say its type, as User:alice does", quoted(a.Principal))
+		return refuse(ErrInvalidRequest, "%s is not a valid principal: it must include a type, as in User:alice", quoted(a.Principal))
 	case a.Host == "":
-		return refuse(ErrInvalidRequest, "a rule's host is an address, or * for all of them")
+		return refuse(ErrInvalidRequest, "ACL host must be an address, or * for all hosts")
 	case len(a.Principal) > image.MaxRuleBytes || len(a.Host) > image.MaxRuleBytes:
-		return refuse(ErrInvalidRequest, "a rule's principal and host have at most %d bytes", image.MaxRuleBytes)
+		return refuse(ErrInvalidRequest, "ACL principal and host must be at most %d bytes", image.MaxRuleBytes)
 	}
 	return nil
 }
 
 func (c *DeleteACLs) decide(d *draft) any {
 	result := &DeleteACLsResult{Filters: make([]DeletedACLs, len(c.Filters))}
-	before := d.img // a rule that two filters match is shown for both
+	before := d.img // a rule that matches two filters is reported for both
 	for i := range c.Filters {
 		f, out := &c.Filters[i], &result.Filters[i]
 		if out.Err = f.Check(); out.Err != nil {
@@ -167,7 +167,7 @@ func (c *DeleteACLs) decide(d *draft) any {
 	return result
 }
 
-// remove takes what the filter matches away from the rules about a pattern.
+// remove deletes the matching rules from the rule set of a pattern.
 func (f *ACLFilter) remove(d *draft, p image.Pattern) {
 	have, ok := d.img.Rules(p)
 	if !ok {
@@ -183,16 +183,16 @@ func (f *ACLFilter) remove(d *draft, p image.Pattern) {
 	}
 }
 
-// Check refuses a filter that can't match anything.
+// Check rejects a filter with unknown enum values.
 func (f *ACLFilter) Check() error {
 	if f.Type < image.AnyResource || f.Type > image.UserResource || f.Match < image.AnyPattern || f.Match > image.Prefixed ||
 		f.Operation < image.AnyOperation || f.Operation > image.TwoPhaseCommit || f.Permission < image.AnyPermission || f.Permission > image.Allow {
-		return refuse(ErrInvalidRequest, "the filter names a kind of resource, a type of pattern, an operation or a permission that is unknown")
+		return refuse(ErrInvalidRequest, "the filter has an unknown resource type, pattern type, operation or permission")
 	}
 	return nil
 }
 
-// Matching are the rules about a pattern that the filter matches.
+// Matching returns the rules of a rule set that match the filter.
 func (f *ACLFilter) Matching(rules *image.Rules) (matched []image.ACL) {
 	if !f.about(rules.Pattern) {
 		return nil
@@ -205,7 +205,7 @@ func (f *ACLFilter) Matching(rules *image.Rules) (matched []image.ACL) {
 	return matched
 }
 
-// about says whether the filter is about a pattern (ResourcePatternFilter.matches).
+// matchesPattern reports whether the filter matches a pattern (ResourcePatternFilter.matches).
 func (f *ACLFilter) about(p image.Pattern) bool {
 	switch {
 	case f.Type != image.AnyResource && f.Type != p.Type,

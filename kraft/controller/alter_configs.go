@@ -10,15 +10,15 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// AlterTopicConfigs changes topics' own configs, each topic for itself and all or nothing. Its result is
-// *AlterConfigsResult. Kafka: IncrementalAlterConfigs, and AlterConfigs with Replace.
+// AlterTopicConfigs changes topic configs, independently and atomically per topic. Its result is *AlterConfigsResult.
+// It implements Kafka's IncrementalAlterConfigs and, with Replace, AlterConfigs.
 type AlterTopicConfigs struct {
 	Topics       []ConfigChange
 	Defaults     Defaults
 	ValidateOnly bool
 }
 
-// AlterGroupConfigs changes what is set on consumer groups. Its result is *AlterConfigsResult.
+// AlterGroupConfigs changes consumer group configs. Its result is *AlterConfigsResult.
 type AlterGroupConfigs struct {
 	Groups       []ConfigChange
 	ValidateOnly bool
@@ -26,10 +26,10 @@ type AlterGroupConfigs struct {
 
 // ConfigChange is the change to one topic or group.
 type ConfigChange struct {
-	Name    string // a topic's own name or alias; a group's name
-	Replace bool   // forget what was set before
+	Name    string // a topic's name or alias, or a group's name
+	Replace bool   // discard the existing configs
 	Ops     []ConfigOp
-	// Broker is the only one of RocketMQ's brokers for which the change is, by name; "": it is for all of them.
+	// Broker limits the change to one RocketMQ broker, by name. If it is empty, the change applies to all.
 	Broker string
 }
 
@@ -37,10 +37,10 @@ type ConfigChange struct {
 type ConfigOp struct {
 	Name  string
 	Op    Op
-	Value *string // not for OpDelete
+	Value *string // unused for OpDelete
 }
 
-// Op is what to do with a config, numbered as in Kafka (AlterConfigOp.OpType).
+// Op is an operation on a config, numbered as in Kafka (AlterConfigOp.OpType).
 type Op uint8
 
 // The operations. Append and Subtract are for lists only.
@@ -51,13 +51,13 @@ const (
 	OpSubtract Op = 3
 )
 
-// AlterConfigsResult has one answer per topic or group, in order.
+// AlterConfigsResult has one outcome per topic or group, in order.
 type AlterConfigsResult struct{ Outcomes []Outcome }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AlterTopicConfigs) Kind() Kind { return KindAlterTopicConfigs }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AlterGroupConfigs) Kind() Kind { return KindAlterGroupConfigs }
 
 func (c *AlterTopicConfigs) version() uint8 { return versionOf(c.Topics) }
@@ -130,7 +130,7 @@ func (c *AlterTopicConfigs) decide(d *draft) any {
 	return result
 }
 
-// plan makes the changed topic's record; nil if nothing changes.
+// plan returns the changed topic record, or nil if nothing changes.
 func (c *AlterTopicConfigs) plan(img *image.Image, change *ConfigChange) (*image.Topic, error) {
 	t, err := find(img, TopicRef{Name: change.Name})
 	if err != nil {
@@ -167,10 +167,10 @@ func (c *AlterGroupConfigs) decide(d *draft) any {
 	return result
 }
 
-// planGroup makes the changed group's record, or its removal when nothing is set any more; nil if nothing changes.
+// planGroup returns the changed group record, its removal if no configs remain, or nil if nothing changes.
 func (c *ConfigChange) planGroup(img *image.Image) (image.Record, error) {
 	if c.Name == "" || len(c.Name) > image.MaxNameBytes {
-		return nil, refuse(ErrInvalidRequest, "group name %s: a name has 1 to %d bytes", quoted(c.Name), image.MaxNameBytes)
+		return nil, refuse(ErrInvalidRequest, "group name %s: must be 1 to %d bytes", quoted(c.Name), image.MaxNameBytes)
 	}
 	var before map[string]string
 	if g, ok := img.Group(c.Name); ok {
@@ -189,15 +189,16 @@ func (c *ConfigChange) planGroup(img *image.Image) (image.Record, error) {
 	}
 }
 
-// apply computes the configs after the change; nil when none is left. Only what is new is checked: an old value does not stand in the way
-// of another one, even if the request names it again. Brokers are those on which the topic or group may be otherwise than on others.
+// apply returns the configs after the change, or nil if none remain. Only new values are validated, so an existing
+// value never blocks a change, even if the request repeats it. brokers lists the brokers on which the topic or group
+// can have overrides.
 func (c *ConfigChange) apply(before map[string]string, table *configTable, check *configCheck, brokers []string) (map[string]string, error) {
 	configs := map[string]string{}
 	if !c.Replace || c.Broker != "" {
 		maps.Copy(configs, before)
 	}
 	if c.Broker != "" && !slices.Contains(allBrokers(check.img), c.Broker) {
-		return nil, refuse(ErrUnknownShard, "%s: there is no broker %s", check.owner(), quoted(c.Broker))
+		return nil, refuse(ErrUnknownShard, "%s: unknown broker %s", check.owner(), quoted(c.Broker))
 	}
 	if c.Replace && c.Broker != "" {
 		table.forget(configs, c.Broker, brokers)
@@ -205,7 +206,7 @@ func (c *ConfigChange) apply(before map[string]string, table *configTable, check
 	twice := repeated(c.Ops, func(op ConfigOp) string { return op.Name })
 	for _, op := range c.Ops {
 		if twice[op.Name] {
-			return nil, refuse(ErrDuplicateConfig, "%s: config %s stands twice in one request", check.owner(), quoted(op.Name))
+			return nil, refuse(ErrDuplicateConfig, "%s: config %s appears twice in the request", check.owner(), quoted(op.Name))
 		}
 		op.Name = OnBroker(op.Name, c.Broker)
 		if old, set := before[op.Name]; set && op.Op == OpSet && op.Value != nil && *op.Value == old && check.img.FeatureLevel() >= writeBackLevel {
@@ -235,7 +236,7 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 		return nil
 	}
 	if op.Value == nil {
-		return refuse(ErrInvalidRequest, "%s: config %q is to be set to no value; delete it instead", check.owner(), op.Name)
+		return refuse(ErrInvalidRequest, "%s: config %q cannot be set to null; delete it instead", check.owner(), op.Name)
 	}
 	value := table.normal(op.Name, *op.Value)
 	switch op.Op {
@@ -247,7 +248,7 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 	case OpAppend, OpSubtract:
 		def, _ := table.find(op.Name)
 		if def.Type != TypeList {
-			return check.refuse(op.Name, "it is no list, so nothing can be appended to it or subtracted from it")
+			return check.refuse(op.Name, "not a list, so append and subtract are not supported")
 		}
 		name, broker, _ := strings.Cut(op.Name, brokerMark)
 		old, ok := ConfigOn(configs, name, broker)
@@ -256,7 +257,7 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 		}
 		value = editList(old, value, op.Op)
 	default:
-		return refuse(ErrInvalidRequest, "%s: config %q: there is no operation %d", check.owner(), op.Name, op.Op)
+		return refuse(ErrInvalidRequest, "%s: config %q: unknown operation %d", check.owner(), op.Name, op.Op)
 	}
 	if err := check.value(table, op.Name, value); err != nil {
 		return err
@@ -265,7 +266,7 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 	return nil
 }
 
-// editList adds to or takes from a comma-separated list, keeping its order.
+// editList adds items to or removes them from a comma-separated list, preserving its order.
 func editList(list, edit string, op Op) string {
 	items := splitList(list)
 	for _, item := range splitList(edit) {

@@ -9,19 +9,19 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// Assignment says on which nodes a partition's replicas shall be, the preferred leader first. A shard must have replicas there: it keeps
-// the replicas of all its queues.
+// Assignment lists the nodes for a partition's replicas, with the preferred leader first. Some shard must already have
+// replicas on those nodes, because a queue shares its shard's replicas.
 type Assignment struct {
 	Partition int32
 	Replicas  []image.NodeID
 }
 
-// How a command says whether partitions are placed by hand.
+// Encodings of a manual partition assignment in a command.
 const (
 	notAssigned  = 0
-	onlyAssigned = 1 // version 1 kept that it was asked for, and not what
-	assignments  = 2 // follow, from version 2 on
-	onOneBroker  = 3 // whose name follows, from version 3 on
+	onlyAssigned = 1 // version 1 stored only that an assignment was requested
+	assignments  = 2 // the assignments follow; since version 2
+	onOneBroker  = 3 // a broker name follows; since version 3
 )
 
 func encodeAssignments(w *enc.Writer, assigned bool, list []Assignment, broker string) {
@@ -67,8 +67,7 @@ func decodeAssignments(r *enc.Reader) (assigned bool, list []Assignment, broker 
 	return true, list, ""
 }
 
-// checkAssignments says what is wrong with the assignments of partitions first, first+1, … of a topic. They come in any
-// order and leave sorted.
+// checkAssignments validates the assignments of partitions first, first+1, … of a topic, and returns them sorted.
 func checkAssignments(img *image.Image, topic string, list []Assignment, first int32) ([]Assignment, error) {
 	bad := func(format string, args ...any) error {
 		return refuse(ErrInvalidAssignment, "topic %q: %s", topic, fmt.Sprintf(format, args...))
@@ -76,16 +75,16 @@ func checkAssignments(img *image.Image, topic string, list []Assignment, first i
 	list = slices.SortedFunc(slices.Values(list), func(a, b Assignment) int { return int(a.Partition) - int(b.Partition) })
 	for i, a := range list {
 		if a.Partition != first+int32(i) {
-			return nil, bad("partitions %d to %d must be assigned, each once", first, int(first)+len(list)-1)
+			return nil, bad("partitions %d to %d must each be assigned exactly once", first, int(first)+len(list)-1)
 		}
 		if len(a.Replicas) == 0 {
-			return nil, bad("partition %d is assigned to no node", a.Partition)
+			return nil, bad("partition %d has no replicas", a.Partition)
 		}
 		if len(a.Replicas) > image.MaxReplicas {
-			return nil, bad("partition %d is assigned to %d nodes, a shard may have %d", a.Partition, len(a.Replicas), image.MaxReplicas)
+			return nil, bad("partition %d is assigned to %d nodes, but a shard can have at most %d replicas", a.Partition, len(a.Replicas), image.MaxReplicas)
 		}
 		if len(a.Replicas) != len(list[0].Replicas) {
-			return nil, bad("partition %d is assigned to %d nodes, partition %d to %d", a.Partition, len(a.Replicas), first, len(list[0].Replicas))
+			return nil, bad("partition %d is assigned to %d nodes, but partition %d to %d", a.Partition, len(a.Replicas), first, len(list[0].Replicas))
 		}
 		for n, node := range a.Replicas {
 			if slices.Contains(a.Replicas[:n], node) {
@@ -99,21 +98,20 @@ func checkAssignments(img *image.Image, topic string, list []Assignment, first i
 	return list, nil
 }
 
-// assigned appends homes on shards that have the wanted replicas.
+// assigned appends placements on shards that have the requested replicas.
 func (p *placement) assigned(img *image.Image, topic string, homes []image.Placement, list []Assignment) ([]image.Placement, error) {
 	for _, a := range list {
 		shard := p.shardFor(img, a.Replicas)
 		if shard == image.NoShard {
-			return nil, refuse(ErrInvalidAssignment, "topic %q: no shard has replicas on nodes %v, as is asked for partition %d; "+
-				"a shard keeps the replicas of all its partitions", topic, a.Replicas, a.Partition)
+			return nil, refuse(ErrInvalidAssignment, "topic %q: no shard has replicas on nodes %v, as requested for partition %d; all partitions of a shard share its replicas", topic, a.Replicas, a.Partition)
 		}
 		homes = append(homes, p.home(shard))
 	}
 	return homes, nil
 }
 
-// shardFor finds the shard that suits best, and of several the one that has the fewest queues of the topic. A shard may have more
-// replicas than are asked for, as a topic gets more than its replication factor asks for.
+// shardFor returns the best-fitting shard, and among equals the one with the fewest queues of the topic. A shard may
+// have more replicas than requested, just as a topic may get more than its replication factor.
 func (p *placement) shardFor(img *image.Image, nodes []image.NodeID) image.ShardID {
 	best, most := image.NoShard, 0
 	for _, id := range p.shards {
@@ -125,8 +123,8 @@ func (p *placement) shardFor(img *image.Image, nodes []image.NodeID) image.Shard
 	return best
 }
 
-// suits says how well a shard's replicas are those that are wanted: 0 if one is missing. That there are no others counts more than that
-// the first one leads.
+// fitScore rates how well a shard's replicas match the requested nodes: 0 if one is missing. Having no extra replicas
+// counts more than having the requested leader.
 func suits(shard *image.Shard, nodes []image.NodeID) int {
 	for _, node := range nodes {
 		if !slices.ContainsFunc(shard.Replicas, func(r image.Replica) bool { return r.Node == node }) {

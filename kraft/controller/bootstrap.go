@@ -7,8 +7,9 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// Bootstrap makes a cluster: its id, its first shards, and the coordinator slots, dealt out over these shards. Without shards, which
-// are made when there are nodes to hold them, the slots wait, too. On the same cluster once more it changes nothing. Its result is nil.
+// Bootstrap creates a cluster: its id, its first shards, and the coordinator slots, distributed over these shards.
+// Without shards, the slots are assigned later, when there are brokers to host shards. Repeating the command for the
+// same cluster has no effect. Its result is nil.
 type Bootstrap struct {
 	ClusterID    string
 	FeatureLevel int32
@@ -16,14 +17,14 @@ type Bootstrap struct {
 	Shards       []NewShard
 }
 
-// NewShard is a shard to create. Its replicas found its log.
+// NewShard is a shard to create. Its replicas are the initial voters of its log.
 type NewShard struct {
 	UID      image.UUID
 	Name     string // brokerName; "" is broker-<shard number>
 	Replicas []image.NodeID
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*Bootstrap) Kind() Kind { return KindBootstrap }
 
 func (c *Bootstrap) encode(w *enc.Writer) {
@@ -65,10 +66,10 @@ func (c *Bootstrap) decide(d *draft) any {
 		return refuse(ErrOtherCluster, "this is cluster %q, not %q", id, c.ClusterID)
 	}
 	if c.ClusterID == "" || len(c.ClusterID) > image.MaxNameBytes {
-		return refuse(ErrInvalidRequest, "a cluster id has 1 to %d bytes, this one %d", image.MaxNameBytes, len(c.ClusterID))
+		return refuse(ErrInvalidRequest, "cluster id must be 1 to %d bytes, got %d", image.MaxNameBytes, len(c.ClusterID))
 	}
 	if c.Slots < 1 || c.Slots > image.MaxSlots {
-		return refuse(ErrInvalidRequest, "%d coordinator slots, there may be 1 to %d", c.Slots, image.MaxSlots)
+		return refuse(ErrInvalidRequest, "%d coordinator slots requested; must be 1 to %d", c.Slots, image.MaxSlots)
 	}
 	records := []image.Record{&image.Cluster{ID: c.ClusterID, FeatureLevel: c.FeatureLevel, Slots: c.Slots, Created: d.now}}
 	for i := range c.Shards {

@@ -9,14 +9,14 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// RocketMQ's brokers know nothing of each other: tools tell each how a topic or a group shall be there, and one may be told something else
-// than the others. So the configs that act on RocketMQ's clients can be set for one broker, which is a shard here, over what holds for all:
-// rocketmq.perm/broker-1.
+// RocketMQ brokers are independent of each other: tools configure a topic or group on each broker separately, possibly
+// with different values. The configs that affect RocketMQ clients can therefore be overridden per broker (a shard in
+// duolog), as in rocketmq.perm/broker-1.
 
-// brokerMark stands between a config's name and the broker for which it is set.
+// brokerMark separates a config name from the broker that it is set for.
 const brokerMark = "/"
 
-// OnBroker names a config for one broker; for all of them if broker is "".
+// OnBroker returns the name of a config for one broker, or for all brokers if broker is "".
 func OnBroker(name, broker string) string {
 	if broker == "" {
 		return name
@@ -24,13 +24,13 @@ func OnBroker(name, broker string) string {
 	return name + brokerMark + broker
 }
 
-// IsForBroker says whether a name is that of a config for one broker.
+// IsForBroker reports whether name is a per-broker override of config.
 func IsForBroker(name, config string) bool { return strings.HasPrefix(name, config+brokerMark) }
 
-// PerBroker says whether all nodes of the cluster know what is set for one broker.
+// PerBroker reports whether all nodes support per-broker configs.
 func PerBroker(img *image.Image) bool { return img.FeatureLevel() >= brokersLevel }
 
-// ConfigOn is what configs say on a broker; false if nothing is set.
+// ConfigOn returns a config's effective value on a broker, or false if it is not set.
 func ConfigOn(configs map[string]string, name, broker string) (string, bool) {
 	if len(configs) == 0 {
 		return "", false
@@ -42,7 +42,7 @@ func ConfigOn(configs map[string]string, name, broker string) (string, bool) {
 	return value, ok
 }
 
-// ServedOn says whether RocketMQ's clients find a topic on a broker: it has queues there, and shows some.
+// ServedOn reports whether RocketMQ clients find a topic on a broker: it has queues there, and exposes at least one.
 func ServedOn(t *image.Topic, s *image.Shard) bool {
 	if len(t.OnShard(s.ID)) == 0 {
 		return false
@@ -52,8 +52,9 @@ func ServedOn(t *image.Topic, s *image.Shard) bool {
 	return read != "0" || write != "0"
 }
 
-// withdrawn is what becomes of a topic that is deleted on one broker; nil if nothing does. It is removed with the last broker that has it.
-// Until then its partitions stay, because Kafka's clients count them.
+// deleteOnBroker returns the record for deleting a topic on one broker, or nil if nothing changes. The topic is removed
+// when it is deleted on its last broker. Until then its partitions remain, because Kafka clients rely on the partition
+// count.
 func withdrawn(img *image.Image, t *image.Topic, from *image.Shard) image.Record {
 	elsewhere := false
 	for s := range img.Shards() {
@@ -80,8 +81,9 @@ func withdrawn(img *image.Image, t *image.Topic, from *image.Shard) image.Record
 	return &next
 }
 
-// settle joins what single brokers were told: the same for every one of them is set for all. So after a tool has gone from broker to broker
-// it is as if all had been told at once. Where nothing depends on that something is set, what holds anyway is not kept.
+// mergeOverrides replaces a value that is set identically on every broker by one value for all, so that configuring
+// each broker in turn equals configuring all at once. If the resource exists without configs, redundant values are
+// dropped.
 func (t *configTable) settle(configs map[string]string, brokers []string) {
 	for _, def := range t.accepted {
 		if def.perBroker && len(brokers) > 0 {
@@ -109,7 +111,7 @@ func (t *configTable) join(def *ConfigDef, configs map[string]string, brokers []
 	}
 }
 
-// trim takes away what is set for brokers and holds there anyway.
+// trim removes per-broker overrides that equal the value for all brokers.
 func (d *ConfigDef) trim(configs map[string]string, brokers []string) {
 	all, ok := configs[d.Name]
 	if !ok {
@@ -122,7 +124,7 @@ func (d *ConfigDef) trim(configs map[string]string, brokers []string) {
 	}
 }
 
-// forget takes away all that holds on one broker: what was set for all is then set for each of the others.
+// clearBroker removes all configs of one broker. A value set for all brokers becomes an override on each of the others.
 func (t *configTable) forget(configs map[string]string, broker string, brokers []string) {
 	for name, def := range t.accepted {
 		if !def.perBroker {
@@ -142,7 +144,7 @@ func (t *configTable) forget(configs map[string]string, broker string, brokers [
 	}
 }
 
-// encodeBrokers writes for which brokers changes are, if they are for single ones; see versionOf.
+// encodeBrokers writes the broker of each change, if any change is per broker; see versionOf.
 func encodeBrokers(w *enc.Writer, changes []ConfigChange) {
 	if versionOf(changes) > 1 {
 		for _, c := range changes {
@@ -157,7 +159,7 @@ func decodeBrokers(r *enc.Reader, changes []ConfigChange) {
 	}
 }
 
-// versionOf is the version of a command with these changes: 2 if one is for a single broker.
+// versionOf returns the command version for these changes: 2 if any is per broker.
 func versionOf(changes []ConfigChange) uint8 {
 	if slices.ContainsFunc(changes, func(c ConfigChange) bool { return c.Broker != "" }) {
 		return 2
@@ -165,7 +167,7 @@ func versionOf(changes []ConfigChange) uint8 {
 	return 1
 }
 
-// brokersOf are the names of the brokers on which a topic has queues.
+// brokersOf returns the names of the brokers on which a topic has queues.
 func brokersOf(img *image.Image, t *image.Topic) (names []string) {
 	for s := range img.Shards() {
 		if len(t.OnShard(s.ID)) > 0 {
@@ -175,7 +177,7 @@ func brokersOf(img *image.Image, t *image.Topic) (names []string) {
 	return names
 }
 
-// allBrokers are the names of all brokers.
+// allBrokers returns the names of all brokers.
 func allBrokers(img *image.Image) (names []string) {
 	for s := range img.Shards() {
 		names = append(names, s.Name)

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// Kind is a command's number in the metadata log. Numbers never change their meaning.
+// Kind identifies a command type in the metadata log. A number never changes its meaning.
 type Kind uint8
 
 // The kinds of commands.
@@ -46,31 +46,31 @@ const (
 	KindUnpinShards         Kind = 30
 )
 
-// Bounds of one command; what is above is refused before it reaches the log.
+// Limits of one command. A larger command is rejected before it reaches the log.
 const (
 	MaxTopicsPerCommand = 10_000
-	MaxQueuesPerCommand = 10_000 // new queues of all topics together, as Kafka's ReplicationControlManager has it
+	MaxQueuesPerCommand = 10_000 // total new queues of all topics, as in Kafka's ReplicationControlManager
 	MaxShardsPerCommand = 1024
-	// maxTextBytes is no limit beyond that of the whole command: a text that is too long shall reach Decide, which refuses
-	// it in a sentence.
+	// maxTextBytes imposes no limit beyond the command's size: an oversized string must reach Decide, which rejects it
+	// with a clear message.
 	maxTextBytes = math.MaxInt32
 )
 
-// versioned commands have had more than one form. They are written in the oldest that can say what they say, and every
-// form can be read.
+// versioned is a command with more than one encoding. It is written in the oldest version that can represent it, and
+// every version can be read.
 type versioned interface {
 	Command
-	// version is that of the form that encode writes.
+	// version returns the version that encode writes.
 	version() uint8
 }
 
-// extended commands have fields in later versions that stand behind those of version 1.
+// extended is a command whose later versions append fields to those of version 1.
 type extended interface {
 	versioned
 	decodeMore(version uint8, r *enc.Reader)
 }
 
-// newestVersion is the newest form of a kind.
+// newestVersion returns the latest version of a kind.
 func newestVersion(kind Kind) uint8 {
 	switch kind {
 	case KindDeleteTopics, KindAlterTopicConfigs, KindAlterGroupConfigs, KindAdmitNode, KindAlterUsers:
@@ -84,22 +84,22 @@ func newestVersion(kind Kind) uint8 {
 
 // Errors of DecodeCommand.
 var (
-	ErrUnknownCommand = errors.New("this kind or version of metadata command is unknown to this version")
-	ErrBadCommand     = errors.New("a metadata command can't be decoded")
+	ErrUnknownCommand = errors.New("unknown metadata command kind or version")
+	ErrBadCommand     = errors.New("cannot decode metadata command")
 )
 
-// Command is a wish to change metadata. The types are the structs of this package's files, by pointer.
+// Command is a request to change metadata. It is implemented by pointers to this package's command structs.
 type Command interface {
-	// Kind is the command's number.
+	// Kind returns the command's type number.
 	Kind() Kind
 
 	encode(w *enc.Writer)
 	decode(r *enc.Reader)
-	// decide puts what the command changes into the draft and returns what it answers.
+	// decide adds the command's changes to the draft and returns its result.
 	decide(d *draft) any
 }
 
-// draft is a decision under way. A command of many parts sees in img what its earlier parts did.
+// draft is a decision in progress. Each part of a multi-part command sees the earlier parts' changes in img.
 type draft struct {
 	img     *image.Image
 	records []image.Record
@@ -115,15 +115,15 @@ func (d *draft) put(records ...image.Record) {
 	d.img, d.records = next, append(d.records, records...)
 }
 
-// Decide says what a command changes in img and what it answers. now is the log time in ms. The result is an error, or a
-// pointer to the command's result type; a command of many parts (topics) has an Err per part. Records may only be empty
-// or valid: applying them to img never fails.
+// Decide returns the records that a command produces on img, and its result. now is the log time in ms. The result is
+// an error or a pointer to the command's result type; a multi-part command has an Err per part (topic). The records are
+// always valid: applying them to img never fails.
 func Decide(img *image.Image, cmd Command, now int64) (records []image.Record, result any) {
 	_, records, result = Run(img, cmd, now)
 	return records, result
 }
 
-// Run is Decide, and the image with the records applied; it is img itself if there are none.
+// Run is like Decide, and also returns the image with the records applied, which is img itself if there are none.
 func Run(img *image.Image, cmd Command, now int64) (next *image.Image, records []image.Record, result any) {
 	if _, ok := img.Cluster(); !ok && cmd.Kind() != KindBootstrap {
 		return img, nil, ErrNoCluster
@@ -133,7 +133,7 @@ func Run(img *image.Image, cmd Command, now int64) (next *image.Image, records [
 	return d.img, d.records, result
 }
 
-// EncodeCommand gives the form in which a command stands in the log.
+// EncodeCommand returns a command's encoding for the log.
 func EncodeCommand(cmd Command) (kind, version uint8, data []byte) {
 	var w enc.Writer
 	cmd.encode(&w)
@@ -144,8 +144,8 @@ func EncodeCommand(cmd Command) (kind, version uint8, data []byte) {
 	return uint8(cmd.Kind()), version, w.Bytes()
 }
 
-// DecodeCommand reads a command; it keeps nothing of data. It never panics and allocates no more than a small multiple of
-// what it is given. Errors wrap ErrUnknownCommand or ErrBadCommand.
+// DecodeCommand decodes a command without retaining data. It never panics, and allocates at most a small multiple of
+// its input. Errors wrap ErrUnknownCommand or ErrBadCommand.
 func DecodeCommand(kind, version uint8, data []byte) (Command, error) {
 	cmd := newCommand(Kind(kind))
 	if cmd == nil || version < 1 || version > newestVersion(Kind(kind)) {
@@ -229,7 +229,7 @@ func newCommand(kind Kind) Command {
 	}
 }
 
-// Fields that several commands have.
+// Fields shared by several commands.
 
 func encodeNodes(w *enc.Writer, nodes []image.NodeID) {
 	w.Uint(uint64(len(nodes)))

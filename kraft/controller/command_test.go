@@ -119,8 +119,8 @@ func TestCommandRoundTrip(t *testing.T) {
 	}
 }
 
-// FuzzDecodeCommand holds that nothing panics, neither reading nor deciding, that what is read is written back so that it
-// reads the same, and that what is decided applies.
+// FuzzDecodeCommand checks that decoding and deciding never panic, that a decoded command round-trips, and that the
+// decided records apply.
 func FuzzDecodeCommand(f *testing.F) {
 	for _, cmd := range samples() {
 		kind, version, data := EncodeCommand(cmd)
@@ -157,7 +157,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	})
 }
 
-// TestRefusalsAreSentences holds that a refusal shows its sentence and unwraps to its sentinel.
+// A rejection prints its message and unwraps to its sentinel.
 func TestRefusalsAreSentences(t *testing.T) {
 	err := refuse(ErrTopicExists, "topic %q exists already", "orders")
 	if err.Error() != `topic "orders" exists already` || !errors.Is(err, ErrTopicExists) {
@@ -208,7 +208,7 @@ func TestConfigTable(t *testing.T) {
 	}
 }
 
-// TestDefaultsAgree holds that the table's defaults are those that a topic's settings start from.
+// The table's defaults match the default topic settings.
 func TestDefaultsAgree(t *testing.T) {
 	configs := map[string]string{}
 	for _, def := range TopicConfigs() {

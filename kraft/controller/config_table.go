@@ -14,7 +14,7 @@ import (
 // ConfigType is the type of a config's value, numbered as in Kafka's DescribeConfigs.
 type ConfigType int8
 
-// The types that occur.
+// The config types in use.
 const (
 	TypeBoolean  ConfigType = 1
 	TypeString   ConfigType = 2
@@ -23,27 +23,27 @@ const (
 	TypeLong     ConfigType = 5
 	TypeDouble   ConfigType = 6
 	TypeList     ConfigType = 7
-	TypePassword ConfigType = 9 // its value is told to nobody
+	TypePassword ConfigType = 9 // the value is never disclosed
 )
 
-// ConfigDef describes a config that is accepted, for DescribeConfigs and for help texts.
+// ConfigDef describes an accepted config, for DescribeConfigs and help texts.
 type ConfigDef struct {
 	Name    string
 	Type    ConfigType
 	Default string
-	Synonym string // the node setting that gives the default, "" if none does
+	Synonym string // the node setting that provides the default, or ""
 	Doc     string
 
-	perBroker bool // it may be set for one of RocketMQ's brokers; see broker_configs.go
-	optional  bool // to set it to nothing is to delete it
-	// check says what is wrong with a value, as the end of a sentence, "" if nothing is.
+	perBroker bool // can be overridden per RocketMQ broker; see broker_configs.go
+	optional  bool // an empty value deletes the config
+	// check returns why a value is invalid, as the end of an error message, or "".
 	check func(value string, c *configCheck) string
 }
 
-// TopicConfigs are the topic configs that are accepted, by name. The documentation of one that does not act says so.
+// TopicConfigs returns the accepted topic configs, sorted by name. The description of a config without effect says so.
 func TopicConfigs() []ConfigDef { return sorted(topicConfigs.accepted) }
 
-// GroupConfigs are the group configs that are accepted, by name.
+// GroupConfigs returns the accepted group configs, sorted by name.
 func GroupConfigs() []ConfigDef { return sorted(groupConfigs.accepted) }
 
 // TopicConfig finds the definition of an accepted topic config.
@@ -56,11 +56,11 @@ func sorted(defs map[string]ConfigDef) []ConfigDef {
 	return slices.SortedFunc(maps.Values(defs), func(a, b ConfigDef) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// configTable is what is known about the configs of one kind of resource.
+// configTable defines the configs of one resource type.
 type configTable struct {
 	accepted map[string]ConfigDef
-	refused  map[string]string // Kafka's, which would not act; why
-	terse    bool              // the resource is there also if nothing is set on it
+	refused  map[string]string // Kafka configs that would have no effect, with the reason
+	terse    bool              // the resource exists even without configs
 }
 
 func newConfigTable(accepted []ConfigDef, refused map[string]string) *configTable {
@@ -74,25 +74,25 @@ func newConfigTable(accepted []ConfigDef, refused map[string]string) *configTabl
 	return t
 }
 
-// short makes the table one of resources that are there also if nothing is set on them.
+// withoutDefaults marks the table's resources as existing even without configs, so default values need not be stored.
 func (t *configTable) short() *configTable {
 	t.terse = true
 	return t
 }
 
-// find returns the definition of a config, which may be named for one broker.
+// find returns the definition of a config, whose name may have a broker suffix.
 func (t *configTable) find(name string) (ConfigDef, bool) {
 	name, _, one := strings.Cut(name, brokerMark)
 	def, ok := t.accepted[name]
 	return def, ok && (def.perBroker || !one)
 }
 
-// nearest finds the config that was probably meant.
+// nearest returns the config name closest to name.
 func (t *configTable) nearest(name string) (string, bool) {
 	return image.NearestOf(name, slices.Values(slices.Sorted(maps.Keys(t.accepted))))
 }
 
-// configCheck is what a value is judged by.
+// configCheck is the context in which a value is validated.
 type configCheck struct {
 	img      *image.Image
 	topic    string
@@ -100,19 +100,19 @@ type configCheck struct {
 	defaults Defaults
 }
 
-// unsets says that a value means that nothing is set. Tools that write all configs back send one for what has no value.
+// unsets reports whether a value means "not set". Tools that write back all configs send an empty value for unset ones.
 func (c *configCheck) unsets(table *configTable, name, value string) bool {
 	def, _ := table.find(name)
 	return value == "" && def.optional && c.img.FeatureLevel() >= writeBackLevel
 }
 
-// value says why a config with this value is refused.
+// value validates a config's name and value.
 func (c *configCheck) value(table *configTable, name, value string) error {
 	if err := c.name(table, name); err != nil {
 		return err
 	}
 	if len(value) > image.MaxConfigBytes {
-		return c.refuse(name, fmt.Sprintf("its value has %d bytes, the limit is %d", len(value), image.MaxConfigBytes))
+		return c.refuse(name, fmt.Sprintf("the value has %d bytes, the limit is %d", len(value), image.MaxConfigBytes))
 	}
 	def, _ := table.find(name)
 	if wrong := def.check(value, c); wrong != "" {
@@ -121,7 +121,7 @@ func (c *configCheck) value(table *configTable, name, value string) error {
 	return nil
 }
 
-// name says why a config can't be set at all.
+// name validates a config's name.
 func (c *configCheck) name(table *configTable, name string) error {
 	if _, ok := table.find(name); ok {
 		return c.broker(name)
@@ -130,30 +130,30 @@ func (c *configCheck) name(table *configTable, name string) error {
 		return c.refuse(name, why)
 	}
 	if nearest, ok := table.nearest(name); ok {
-		return c.refuse(quoted(name), fmt.Sprintf("there is no such config; nearest %q", nearest))
+		return c.refuse(quoted(name), fmt.Sprintf("unknown config; nearest %q", nearest))
 	}
-	return c.refuse(quoted(name), "there is no such config")
+	return c.refuse(quoted(name), "unknown config")
 }
 
-// count says whether there are too many configs to be stored.
+// count rejects more configs than can be stored.
 func (c *configCheck) count(configs map[string]string) error {
 	if len(configs) > image.MaxOwnConfigs {
-		return refuse(ErrInvalidConfig, "%s: %d configs, with those of single brokers; there may be %d", c.owner(), len(configs), image.MaxOwnConfigs)
+		return refuse(ErrInvalidConfig, "%s: %d configs, including per-broker overrides; the limit is %d", c.owner(), len(configs), image.MaxOwnConfigs)
 	}
 	return nil
 }
 
-// broker says why a config can't be set for the one broker that its name tells, if it tells one.
+// broker validates the broker suffix of a config name, if it has one.
 func (c *configCheck) broker(name string) error {
 	_, broker, one := strings.Cut(name, brokerMark)
 	if !one {
 		return nil
 	}
 	if !PerBroker(c.img) {
-		return c.refuse(quoted(name), "not all nodes of the cluster know configs of one broker yet")
+		return c.refuse(quoted(name), "per-broker configs require all nodes to be upgraded")
 	}
 	if _, ok := c.img.ShardByName(broker); !ok {
-		return c.refuse(quoted(name), fmt.Sprintf("there is no broker %s", quoted(broker)))
+		return c.refuse(quoted(name), fmt.Sprintf("unknown broker %s", quoted(broker)))
 	}
 	return nil
 }
@@ -169,49 +169,50 @@ func (c *configCheck) owner() string {
 	return fmt.Sprintf("topic %q", c.topic)
 }
 
-// Checks of values.
+// Value validators.
 
-// whole accepts whole numbers of so many bits from low up.
+// intAtLeast accepts integers of the given bit size that are at least low.
 func whole(bits int, low int64) func(string, *configCheck) string {
 	return func(value string, _ *configCheck) string {
 		n, err := strconv.ParseInt(value, 10, bits)
 		if err != nil {
-			return fmt.Sprintf("a whole number of at most %d bits is wanted", bits)
+			return fmt.Sprintf("must be an integer of at most %d bits", bits)
 		}
 		if n < low {
-			return fmt.Sprintf("it must be at least %d", low)
+			return fmt.Sprintf("must be at least %d", low)
 		}
 		return ""
 	}
 }
 
-// oneOf accepts the values of a list, spelled exactly so.
+// oneOf accepts exactly the listed values.
 func oneOf(values ...string) func(string, *configCheck) string {
 	return func(value string, _ *configCheck) string {
 		if slices.Contains(values, value) {
 			return ""
 		}
-		return "it must be one of " + strings.Join(values, ", ")
+		return "must be one of " + strings.Join(values, ", ")
 	}
 }
 
-// only accepts the value that says what the broker does anyway.
+// only accepts only the value that matches the broker's fixed behavior.
 func only(fixed, why string) func(string, *configCheck) string {
 	return func(value string, _ *configCheck) string {
 		if value == fixed {
 			return ""
 		}
 		if fixed == "" {
-			return why + "; it must be empty"
+			return why + "; the value must be empty"
 		}
-		return fmt.Sprintf("%s; only %s is possible", why, fixed)
+		return fmt.Sprintf("%s; only %s is supported", why, fixed)
 	}
 }
 
-// truth accepts the two truth values.
+// checkBool accepts true and false.
 func truth(value string, c *configCheck) string { return oneOf("true", "false")(value, c) }
 
-// since checks as it is done from a feature level on; nodes that know only lower ones decide as before.
+// since uses the validator now from a feature level on, and before below it, so that older nodes reach the same
+// decision.
 func since(level int32, now, before func(string, *configCheck) string) func(string, *configCheck) string {
 	return func(value string, c *configCheck) string {
 		if c.img.FeatureLevel() < level {
@@ -224,12 +225,12 @@ func since(level int32, now, before func(string, *configCheck) string) func(stri
 // ratio accepts numbers from 0 to 1.
 func ratio(value string, _ *configCheck) string {
 	if n, err := strconv.ParseFloat(value, 64); err != nil || !(n >= 0 && n <= 1) {
-		return "a number from 0 to 1 is wanted"
+		return "must be a number from 0 to 1"
 	}
 	return ""
 }
 
-// normal writes a value as it is stored: without spaces around it, a truth value in lower case (ConfigDef.parseType).
+// normalize returns a value as it is stored: trimmed, and in lower case for booleans (ConfigDef.parseType).
 func (t *configTable) normal(name, value string) string {
 	value = strings.TrimSpace(value)
 	if def, _ := t.find(name); def.Type == TypeBoolean {

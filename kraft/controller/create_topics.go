@@ -8,61 +8,64 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// CreateTopics creates topics, each for itself: some may be refused and others not. Its result is *CreateTopicsResult.
+// CreateTopics creates topics independently: some may be rejected while others succeed. Its result is
+// *CreateTopicsResult.
 type CreateTopics struct {
 	Topics       []NewTopic
 	Defaults     Defaults
 	Origin       image.Origin
-	ValidateOnly bool // decide and answer, create nothing
+	ValidateOnly bool // validate without creating
 }
 
 // NewTopic is a topic to create.
 type NewTopic struct {
 	Name     string
-	ID       image.UUID // made by the proposer, at random
+	ID       image.UUID // generated randomly by the proposer
 	Queues   int32      // -1: Defaults.Queues
-	Replicas int16      // -1: whatever the shards have
-	// Assignments place the partitions by hand; Queues and Replicas must be -1 then.
+	Replicas int16      // -1: the shards' replica count
+	// Assignments place the partitions manually. Queues and Replicas must then be -1.
 	Assignments []Assignment
-	// Assigned says that they were to be placed by hand. A command of version 1 says that, and not how; it is refused.
+	// Assigned means that manual placement was requested. A version 1 command stores only this flag, and is rejected.
 	Assigned bool
-	// Broker is the shard on which all partitions shall be, by the name that RocketMQ's clients know; "": they go round all shards.
+	// Broker is the RocketMQ broker name of the shard for all partitions. If it is empty, they are spread over all
+	// shards.
 	Broker  string
 	Configs []Config
-	// Internal topics are the broker's own: their names may be reserved ones, %RETRY%… and %DLQ%… included.
+	// Internal marks a topic that the broker creates for itself. It may have a reserved name, including %RETRY%… and
+	// %DLQ%….
 	Internal bool
 }
 
-// Config is one setting of a new topic; a nil value is refused.
+// Config is one config of a new topic. A nil value is rejected.
 type Config struct {
 	Name  string
 	Value *string
 }
 
-// Defaults and limits that a proposer takes from its own settings.
+// Defaults are the defaults and limits that a proposer takes from its own settings.
 type Defaults struct {
-	Queues          int32 // num.partitions; of a topic created without a number
-	MaxMessageBytes int32 // the most that max.message.bytes may be; 0: no limit
+	Queues          int32 // num.partitions
+	MaxMessageBytes int32 // upper bound of max.message.bytes; 0: no limit
 }
 
-// CreateTopicsResult has one answer per topic, in order.
+// CreateTopicsResult has one result per topic, in order.
 type CreateTopicsResult struct{ Topics []CreatedTopic }
 
-// CreatedTopic is what became of one topic, or would have with ValidateOnly (the id is then zero).
+// CreatedTopic is the result for one topic. With ValidateOnly, the id is zero.
 type CreatedTopic struct {
 	Name     string
 	ID       image.UUID
 	Alias    string
 	Queues   int32
 	Replicas int16
-	Configs  map[string]string // what was set explicitly
+	Configs  map[string]string // the explicitly set configs
 	Err      error
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*CreateTopics) Kind() Kind { return KindCreateTopics }
 
-// version is 3 where a topic is for one broker, else 2 where there are assignments.
+// version is 3 if a topic is for one broker, otherwise 2 if there are assignments.
 func (c *CreateTopics) version() uint8 {
 	if slices.ContainsFunc(c.Topics, func(t NewTopic) bool { return t.Broker != "" }) {
 		return 3
@@ -133,7 +136,7 @@ func (c *CreateTopics) decide(d *draft) any {
 		wanted, answer := &c.Topics[i], &result.Topics[i]
 		answer.Name = wanted.Name
 		if twice[wanted.Name] {
-			answer.Err = refuse(ErrDuplicateTopic, "topic %s stands twice in one request", quoted(wanted.Name))
+			answer.Err = refuse(ErrDuplicateTopic, "topic %s appears twice in the request", quoted(wanted.Name))
 			continue
 		}
 		topic, err := c.plan(d.img, wanted, budget, d.now)
@@ -152,16 +155,16 @@ func (c *CreateTopics) decide(d *draft) any {
 	return result
 }
 
-// plan makes the topic's record, or says why there is none.
+// plan validates a new topic and returns its record.
 func (c *CreateTopics) plan(img *image.Image, t *NewTopic, budget int, now int64) (*image.Topic, error) {
 	if err := checkNewName(img, t.Name, c.Origin, t.Internal); err != nil {
 		return nil, err
 	}
 	if t.ID == (image.UUID{}) {
-		return nil, refuse(ErrInvalidRequest, "topic %q comes without an id", t.Name)
+		return nil, refuse(ErrInvalidRequest, "topic %q has no id", t.Name)
 	}
 	if other, ok := img.TopicByID(t.ID); ok {
-		return nil, refuse(ErrInvalidRequest, "topic %q comes with the id of topic %q", t.Name, other.Name)
+		return nil, refuse(ErrInvalidRequest, "topic %q has the same id as topic %q", t.Name, other.Name)
 	}
 	homes, err := c.place(img, t, budget)
 	if err != nil {
@@ -180,11 +183,11 @@ func (c *CreateTopics) plan(img *image.Image, t *NewTopic, budget int, now int64
 	}, nil
 }
 
-// place chooses where a new topic's queues live, or goes by what the client has chosen.
+// place chooses the shards of a new topic's queues, or follows the client's assignment.
 func (c *CreateTopics) place(img *image.Image, t *NewTopic, budget int) ([]image.Placement, error) {
 	place := placeNew(img, t.ID)
 	if place == nil {
-		return nil, refuse(ErrNoShards, "topic %q: the cluster has no shard to put its partitions on", t.Name)
+		return nil, refuse(ErrNoShards, "topic %q: the cluster has no shards for its partitions", t.Name)
 	}
 	if t.Assigned || len(t.Assignments) > 0 {
 		return t.placeByHand(img, place, budget)
@@ -205,12 +208,11 @@ func (c *CreateTopics) place(img *image.Image, t *NewTopic, budget int) ([]image
 func (t *NewTopic) placeByHand(img *image.Image, place *placement, budget int) ([]image.Placement, error) {
 	switch {
 	case len(t.Assignments) == 0:
-		return nil, refuse(ErrInvalidAssignment, "topic %q: its partitions are to be placed by hand, but none is", t.Name)
+		return nil, refuse(ErrInvalidAssignment, "topic %q: manual assignment requested, but no partitions are assigned", t.Name)
 	case t.Queues != -1 || t.Replicas != -1:
-		return nil, refuse(ErrInvalidRequest, "topic %q: it comes with assignments, so its numbers of partitions and of replicas must be -1, "+
-			"they are %d and %d", t.Name, t.Queues, t.Replicas)
+		return nil, refuse(ErrInvalidRequest, "topic %q: with a manual assignment, the partition count and the replication factor must be -1, not %d and %d", t.Name, t.Queues, t.Replicas)
 	case len(t.Assignments) > budget:
-		return nil, refuse(ErrTooManyQueues, "topic %q: with its %d partitions the request creates more than %d; send several requests",
+		return nil, refuse(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
 			t.Name, len(t.Assignments), MaxQueuesPerCommand)
 	}
 	list, err := checkAssignments(img, t.Name, t.Assignments, 0)
@@ -227,19 +229,20 @@ func queueCount(t *NewTopic, d Defaults, budget int) (int, error) {
 	}
 	switch {
 	case count < 1:
-		return 0, refuse(ErrInvalidQueues, "topic %q: %d partitions, there must be at least 1 (num.partitions)", t.Name, count)
+		return 0, refuse(ErrInvalidQueues, "topic %q: %d partitions requested, but at least 1 is required (num.partitions)", t.Name, count)
 	case int(count) > MaxQueuesPerCommand:
-		return 0, refuse(ErrTooManyQueues, "topic %q: %d partitions, one request may create %d; create fewer and add the rest",
+		return 0, refuse(ErrTooManyQueues, "topic %q: %d partitions requested, but one request can create at most %d; create fewer and add the rest later",
 			t.Name, count, MaxQueuesPerCommand)
 	case int(count) > budget:
-		return 0, refuse(ErrTooManyQueues, "topic %q: with its %d partitions the request creates more than %d; send several requests",
+		return 0, refuse(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
 			t.Name, count, MaxQueuesPerCommand)
 	}
 	return int(count), nil
 }
 
-// checkReplicas compares the wish with what shards have. A shard's replicas serve all its queues, so that a topic gets
-// that many whatever it asks for; to ask for more is refused, because it would be a promise that is not kept.
+// checkReplicas compares the requested replication factor with the shards' replica count. All queues of a shard share
+// its replicas, so a topic gets that many regardless of the request. A higher factor is rejected because it could not
+// be honored.
 func checkReplicas(img *image.Image, t *NewTopic) error {
 	if t.Replicas == -1 {
 		return nil
@@ -249,13 +252,13 @@ func checkReplicas(img *image.Image, t *NewTopic) error {
 		most = max(most, len(s.Replicas))
 	}
 	if t.Replicas < 1 || int(t.Replicas) > most {
-		return refuse(ErrInvalidReplicas, "topic %q: replication factor %d, this cluster's shards have %d (default.replication.factor)",
+		return refuse(ErrInvalidReplicas, "topic %q: replication factor %d requested, but this cluster's shards have %d (default.replication.factor)",
 			t.Name, t.Replicas, most)
 	}
 	return nil
 }
 
-// replicasOf is the number of replicas of a topic's queues, the lowest where they differ.
+// replicasOf returns the lowest replica count among a topic's queues.
 func replicasOf(img *image.Image, t *image.Topic) int16 {
 	least := math.MaxInt16
 	for _, home := range t.Queues {
@@ -266,13 +269,13 @@ func replicasOf(img *image.Image, t *image.Topic) int16 {
 	return int16(least)
 }
 
-// newConfigs checks a new topic's configs and returns them as a map, nil when there are none.
+// newConfigs validates a new topic's configs and returns them as a map, or nil if there are none.
 func newConfigs(img *image.Image, t *NewTopic, d Defaults) (map[string]string, error) {
 	check := configCheck{img: img, topic: t.Name, defaults: d}
 	configs := make(map[string]string, len(t.Configs))
 	for _, c := range t.Configs {
 		if _, twice := configs[c.Name]; twice {
-			return nil, refuse(ErrDuplicateConfig, "topic %q: config %s stands twice in one request", t.Name, quoted(c.Name))
+			return nil, refuse(ErrDuplicateConfig, "topic %q: config %s appears twice in the request", t.Name, quoted(c.Name))
 		}
 		if c.Value == nil {
 			return nil, refuse(ErrInvalidConfig, "topic %q: config %s has no value", t.Name, quoted(c.Name))
@@ -295,7 +298,7 @@ func newConfigs(img *image.Image, t *NewTopic, d Defaults) (map[string]string, e
 	return configs, check.count(configs)
 }
 
-// repeated finds what stands more than once in a list.
+// repeated returns the keys that occur more than once in a list.
 func repeated[T any, K comparable](list []T, key func(T) K) map[K]bool {
 	seen, twice := make(map[K]bool, len(list)), map[K]bool{}
 	for _, t := range list {

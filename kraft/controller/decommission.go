@@ -7,19 +7,19 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// These commands record only that a node leaves. The quorum's leader then moves the node's replicas, by the policy of
-// package placement, until none is left; so a crash between any two steps loses no part of the operation.
+// These commands record only that a node is leaving. The quorum leader then moves the node's replicas according to
+// package placement until none is left, so a crash between any two steps loses no part of the operation.
 
-// DrainNode marks a node as drained and hands its vote in the metadata quorum to another node. With Cancel it clears
-// the mark and takes back the replicas that have not left yet; the vote stays where it is. Its result is nil.
+// DrainNode marks a node as drained and transfers its vote in the metadata quorum to another node. With Cancel it
+// clears the mark and recalls the replicas that have not left yet; the vote is not transferred back. Its result is nil.
 type DrainNode struct {
 	Node   image.NodeID
 	Cancel bool
-	// ReplicationFactor is the configured one. Shards with more replicas may shrink to it.
+	// ReplicationFactor is the configured replication factor. Shards with more replicas may shrink to it.
 	ReplicationFactor int
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*DrainNode) Kind() Kind { return KindDrainNode }
 
 func (c *DrainNode) encode(w *enc.Writer) {
@@ -53,8 +53,8 @@ func (c *DrainNode) decide(d *draft) any {
 	return nil
 }
 
-// Recalled returns the nodes of a shard after the replica that is leaving a node is taken back; nil if none is leaving.
-// Replicas that leave other drained or removed nodes keep moving.
+// Recalled returns a shard's nodes after cancelling the move of its replica away from node, or nil if no such move is
+// in progress. Replicas that leave other drained or removed nodes keep moving.
 func Recalled(img *image.Image, s *image.Shard, node image.NodeID) []image.NodeID {
 	nodes := s.Nodes()
 	if !slices.Contains(s.Before, node) || slices.Contains(nodes, node) {
@@ -71,11 +71,11 @@ func Recalled(img *image.Image, s *image.Shard, node image.NodeID) []image.NodeI
 	return nodes
 }
 
-// RemoveNode forgets a node that has stopped for good: its registration, and its replica of the metadata log. Its vote
-// and its replicas of shards go to other nodes. Its result is nil.
+// RemoveNode removes a permanently stopped node: its registration and its replica of the metadata log. Its vote and its
+// shard replicas move to other nodes. Its result is nil.
 type RemoveNode struct{ Node image.NodeID }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*RemoveNode) Kind() Kind { return KindRemoveNode }
 
 func (c *RemoveNode) encode(w *enc.Writer) { w.Int(int64(c.Node)) }
@@ -89,7 +89,7 @@ func (c *RemoveNode) decide(d *draft) any {
 	case !registered && (!Balances(d.img) || !known || d.img.Removed(c.Node)):
 		return refuse(ErrUnknownNode, "node %d is not registered", c.Node)
 	case registered && !n.Fenced:
-		return refuse(ErrNodeInUse, "node %d runs; stop it first", c.Node)
+		return refuse(ErrNodeInUse, "node %d is running; stop it first", c.Node)
 	case !Balances(d.img):
 		return c.legacyDecide(d)
 	}
@@ -97,7 +97,7 @@ func (c *RemoveNode) decide(d *draft) any {
 		return err
 	}
 	if !known {
-		return refuse(ErrQuorumUnknown, "the cluster has just begun; try again")
+		return refuse(ErrQuorumUnknown, "the cluster is still bootstrapping; try again")
 	}
 	otherVoter := func(m image.Member) bool { return m.Voter && m.Node != c.Node }
 	if !slices.ContainsFunc(q.Members, otherVoter) {
@@ -128,8 +128,7 @@ func checkRemaining(img *image.Image, leaving image.NodeID, factor int) error {
 	}
 	for s := range img.Shards() {
 		if _, here := s.ReplicaOn(leaving); here && remaining < min(len(s.Replicas), max(factor, 1)) {
-			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and there is no other node that could take its replicas; "+
-				"add a node, or cancel the drain of another", leaving, s.Name)
+			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can take its replicas; add a node, or cancel the drain of another", leaving, s.Name)
 		}
 	}
 	return nil
@@ -153,9 +152,9 @@ func (d *draft) handOverVote(leaving image.NodeID) {
 // minVoters is the smallest quorum that survives the loss of a node.
 const minVoters = 3
 
-// VoteSuccessor chooses the observer that takes a leaving node's vote: a running one, in the rack with the fewest
-// voters. It is image.NoNode if the vote is given up, because three others remain and either their number is odd or
-// there is no successor. It reports false if the node has no vote, or has to keep it.
+// VoteSuccessor chooses the observer that takes over a leaving node's vote: a running node in the rack with the fewest
+// voters. It returns image.NoNode if the vote is dropped, which requires at least three other voters, and either an odd
+// number of them or no successor. It reports false if the node is not a voter or must keep its vote.
 func VoteSuccessor(img *image.Image, leaving image.NodeID) (successor image.NodeID, ok bool) {
 	q, known := img.Quorum()
 	if !known {

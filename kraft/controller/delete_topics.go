@@ -8,34 +8,34 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// DeleteTopics removes topics, each for itself. Its result is *DeleteTopicsResult.
+// DeleteTopics deletes topics, each independently. Its result is *DeleteTopicsResult.
 type DeleteTopics struct {
 	Topics []TopicRef
-	// Broker is the shard on which they are deleted, by the name that RocketMQ's clients know; "": everywhere. A topic goes when it was
-	// deleted on the last broker that had it.
+	// Broker is the RocketMQ broker name of the shard on which to delete the topics; "" means all. A topic is removed
+	// once it is deleted on its last broker.
 	Broker string
 }
 
-// TopicRef names a topic by its own name or alias, or by its id when Name is empty.
+// TopicRef identifies a topic by name or alias, or by id if Name is empty.
 type TopicRef struct {
 	Name string
 	ID   image.UUID
 }
 
-// DeleteTopicsResult has one answer per topic, in order.
+// DeleteTopicsResult has one result per topic, in order.
 type DeleteTopicsResult struct{ Topics []DeletedTopic }
 
-// DeletedTopic is what became of one topic: both its names where it was found, else what it was asked for by.
+// DeletedTopic is the result for one topic: its name and id if it was found, otherwise the requested reference.
 type DeletedTopic struct {
 	Name string
 	ID   image.UUID
 	Err  error
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*DeleteTopics) Kind() Kind { return KindDeleteTopics }
 
-// version is 2 where topics are deleted on one broker.
+// version is 2 if the topics are deleted on one broker.
 func (c *DeleteTopics) version() uint8 {
 	if c.Broker != "" {
 		return 2
@@ -65,10 +65,10 @@ func (c *DeleteTopics) decodeMore(_ uint8, r *enc.Reader) { c.Broker = r.String(
 func (c *DeleteTopics) decide(d *draft) any {
 	broker, known := d.img.ShardByName(c.Broker)
 	if c.Broker != "" && !known {
-		return refuse(ErrUnknownShard, "there is no broker %s", quoted(c.Broker))
+		return refuse(ErrUnknownShard, "unknown broker %s", quoted(c.Broker))
 	}
 	result := &DeleteTopicsResult{Topics: make([]DeletedTopic, len(c.Topics))}
-	before := d.img // in which what stands twice is found twice
+	before := d.img // so that a duplicate is still found
 	gone := map[string]bool{}
 	shown := int32(0)
 	for i, ref := range c.Topics {
@@ -81,7 +81,7 @@ func (c *DeleteTopics) decide(d *draft) any {
 		}
 		answer.Name, answer.ID = topic.Name, topic.ID
 		if gone[topic.Name] {
-			answer.Err = refuse(ErrDuplicateTopic, "topic %q stands twice in one request", topic.Name)
+			answer.Err = refuse(ErrDuplicateTopic, "topic %q appears twice in the request", topic.Name)
 			continue
 		}
 		gone[topic.Name] = true
@@ -96,7 +96,7 @@ func (c *DeleteTopics) decide(d *draft) any {
 	return result
 }
 
-// find looks a topic up, by either name or by id.
+// find looks up a topic by name, alias or id.
 func find(img *image.Image, ref TopicRef) (*image.Topic, error) {
 	if ref.Name == "" {
 		if t, ok := img.TopicByID(ref.ID); ok {
@@ -110,8 +110,8 @@ func find(img *image.Image, ref TopicRef) (*image.Topic, error) {
 	return nil, UnknownTopic(img, ref.Name)
 }
 
-// UnknownTopic says that a topic is not there, with the nearest name where one is near. That is looked for among all topics, so only when
-// somebody reads the sentence: most answers have no room for one.
+// UnknownTopic returns the error for a missing topic, with the closest existing name as a suggestion. The search covers
+// all topics, so it runs only when the message is read: most responses have no message field.
 func UnknownTopic(img *image.Image, name string) error {
 	return &unknownTopic{sync.OnceValue(func() string {
 		if nearest, ok := img.Nearest(name); ok {

@@ -2,13 +2,14 @@ package controller
 
 import "github.com/duolog/duolog/kraft/internal/enc"
 
-// DisableUser keeps a user from logging in, or lets the user do so again. Credentials and rules stay. Its result is *AlterConfigsResult, with one outcome.
+// DisableUser disables or re-enables a user's authentication. Credentials and ACLs are kept. Its result is
+// *AlterConfigsResult, with one outcome.
 type DisableUser struct {
 	User     string
 	Disabled bool
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*DisableUser) Kind() Kind { return KindDisableUser }
 
 func (c *DisableUser) encode(w *enc.Writer) {
@@ -21,7 +22,7 @@ func (c *DisableUser) decode(r *enc.Reader) { c.User, c.Disabled = r.String(maxT
 func (c *DisableUser) decide(d *draft) any {
 	outcome := Outcome{Name: c.User}
 	if u, ok := d.img.User(c.User); !ok {
-		outcome.Err = refuse(ErrUnknownCredential, "there is no user %s", quoted(c.User))
+		outcome.Err = refuse(ErrUnknownCredential, "user %s does not exist", quoted(c.User))
 	} else if u.Disabled != c.Disabled {
 		next := *u
 		next.Disabled = c.Disabled

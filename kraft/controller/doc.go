@@ -1,11 +1,11 @@
-// Package controller decides about metadata. Decide is a pure function: an image, a command and the log time give records
-// and a result, the same on every replica that applies the command; nothing else is read, neither a clock nor random
-// numbers nor a node's settings. Ids, defaults and limits therefore travel inside the command, put there by its proposer.
+// Package controller decides metadata changes. Decide is a pure function: an image, a command and the log time yield
+// records and a result, identical on every replica that applies the command. It reads no clock, random numbers or node
+// settings, so the proposer puts ids, defaults and limits into the command.
 //
-// It owns the rules of topic names, aliases and reserved names, the table of topic configs that act, the placement of
-// queues on shards, the conditions under which a node may register, and the sentences that say why something is refused.
-// The sentences name what was wrong, the limit and the setting; their sentinel errors are in errors.go, for the fronts to
-// map to their codes.
+// The package owns the rules for topic names, aliases and reserved names, the table of supported topic configs, the
+// placement of queues on shards, the conditions for node registration, and the error messages for rejected commands. A
+// message names the invalid value, the limit and the setting. The sentinel errors are in errors.go, and the fronts map
+// them to their codes.
 //
 //	records, result := controller.Decide(img, &controller.CreateTopics{
 //		Topics:   []controller.NewTopic{{Name: "orders", ID: id, Queues: 4, Replicas: -1}},
@@ -15,11 +15,11 @@
 //	img, err := img.Apply(records...)
 //	for _, t := range result.(*controller.CreateTopicsResult).Topics { … t.Err … }
 //
-// Rules change with the cluster's feature level, which stands in the image, never with the program's version: a log that an
-// older version wrote must give the same image when a newer one replays it.
+// Rules depend on the cluster's feature level, which is in the image, and never on the program's version: a log written
+// by an older version must yield the same image when a newer one replays it.
 //
-// Commands have a binary form, which stands in the metadata log (docs/format/metadata.md). A command that can't be
-// decoded gives the same error everywhere.
+// Commands have a binary encoding, which is stored in the metadata log (docs/format/metadata.md). An undecodable
+// command yields the same error on every replica.
 //
-// It does not know how commands come to it or where records go: package kraft has both.
+// Package kraft delivers the commands and stores the records.
 package controller

@@ -6,18 +6,18 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Clients remember a partition's leader epoch by the topic's name, and ignore a leader of a lower one: librdkafka for as long as it
-// runs (rd_kafka_toppar_leader_update). A topic that is made anew may lie on other shards, whose terms are lower. So new queues begin
-// at a floor, which is above every epoch that a deleted topic has shown. One number does for all names.
+// Clients cache a partition's leader epoch by topic name and ignore a leader with a lower epoch; librdkafka does so for
+// its whole lifetime (rd_kafka_toppar_leader_update). A recreated topic may be placed on other shards with lower terms.
+// New queues therefore start at an epoch floor above every epoch of any deleted topic. One floor serves all names.
 
 const (
-	// epochsAtOnce is how far the floor may rise by deletions alone, however fast they come.
+	// epochBurst is how far deletions can raise the floor at once, regardless of their rate.
 	epochsAtOnce = 1 << 20
-	// lastFloor leaves room for the terms to come.
+	// maxEpochFloor leaves headroom for future terms.
 	lastFloor = math.MaxInt32 / 2
 )
 
-// epochBase is what a new queue on a shard has to add to the shard's term.
+// epochBase returns the offset that a new queue on a shard adds to the shard's term.
 func epochBase(img *image.Image, id image.ShardID) int32 {
 	cluster, known := img.Cluster()
 	shard, ok := img.Shard(id)
@@ -27,7 +27,7 @@ func epochBase(img *image.Image, id image.ShardID) int32 {
 	return int32(max(int64(cluster.EpochFloor)-shard.Term, 0))
 }
 
-// highestEpoch is the highest leader epoch that a topic has shown.
+// highestEpoch returns the highest leader epoch of a topic's partitions.
 func highestEpoch(img *image.Image, t *image.Topic) (highest int32) {
 	for _, home := range t.Queues {
 		if shard, ok := img.Shard(home.Shard); ok {
@@ -37,7 +37,7 @@ func highestEpoch(img *image.Image, t *image.Topic) (highest int32) {
 	return highest
 }
 
-// highestTerm is that of all shards.
+// highestTerm returns the highest term of all shards.
 func highestTerm(img *image.Image) (highest int32) {
 	for shard := range img.Shards() {
 		highest = max(highest, int32(shard.Term))
@@ -45,9 +45,10 @@ func highestTerm(img *image.Image) (highest int32) {
 	return highest
 }
 
-// raiseEpochFloor notes which epoch topics have shown that are gone now. New queues begin above it, so that who knew the old ones
-// notices that these are others. To make and delete topics for ever must not use the epochs up: the floor rises by no more than one a
-// second in the long run, and by no more than what was shown beyond that. Then a new queue may begin with the epoch that an old one had.
+// raiseEpochFloor records the highest epoch of deleted topics. New queues start above it, so that clients of the old
+// queues notice the change. Endless creation and deletion must not exhaust the epochs, so in the long run the floor
+// rises by at most one per second, and beyond that only to epochs that were actually exposed. In that case a new queue
+// may start with the same epoch as an old one.
 func (d *draft) raiseEpochFloor(shown int32) {
 	cluster, _ := d.img.Cluster()
 	if cluster.FeatureLevel < epochsLevel || shown < cluster.EpochFloor {

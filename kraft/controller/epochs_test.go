@@ -9,15 +9,16 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// rememberedLeader is what a client like librdkafka keeps of a partition, by the topic's name, for as long as it runs.
+// rememberedLeader is a partition's leader as a client like librdkafka caches it, by topic name, for its whole
+// lifetime.
 type rememberedLeader struct {
 	leader image.NodeID
 	epoch  int32
 	topic  image.UUID
 }
 
-// TestEpochsOfANameNeverFall: whatever becomes of a topic, a client that ignores leaders of lower epochs always learns who leads. Where
-// the cluster was made by an older version, that holds for topics that are made since the last node was upgraded.
+// Whatever happens to a topic, a client that ignores lower epochs always learns the leader. In a cluster created by an
+// older version, this holds for topics created after the last node was upgraded.
 func TestEpochsOfANameNeverFall(t *testing.T) {
 	for _, level := range []int32{movesLevel, FeatureLevel} {
 		for seed := range uint64(200) {
@@ -42,7 +43,7 @@ func playTopics(t *testing.T, level int32, random *rand.Rand) {
 	}})
 	clients := map[string]rememberedLeader{}
 	names, ids := []string{"a", "b", "c"}, 0
-	old := map[image.UUID]bool{} // topics of the older version
+	old := map[image.UUID]bool{} // topics created by the older version
 	for step := range 150 {
 		if step == 50 {
 			run(&RaiseLevel{Level: FeatureLevel})
@@ -76,7 +77,7 @@ func playTopics(t *testing.T, level int32, random *rand.Rand) {
 	}
 }
 
-// ask lets clients learn what an image says; see has a look at each partition that they knew before.
+// refreshClients updates the clients' caches from an image, and calls see for each partition that they already knew.
 func ask(img *image.Image, clients map[string]rememberedLeader, see func(partition string, known, told rememberedLeader)) {
 	for topic := range img.Topics() {
 		for i, home := range topic.Queues {
@@ -94,7 +95,7 @@ func ask(img *image.Image, clients map[string]rememberedLeader, see func(partiti
 	}
 }
 
-// TestEpochsLast: topics that are made and deleted for ever, as fast as can be, don't use the epochs up, and they never fall.
+// Creating and deleting topics endlessly, at any rate, neither exhausts nor lowers the epochs.
 func TestEpochsLast(t *testing.T) {
 	const year = 365 * 24 * 3600 * 1000
 	img, _, _ := Run(new(image.Image), &Bootstrap{ClusterID: "c", FeatureLevel: FeatureLevel, Slots: 1, Shards: []NewShard{{UID: number(1), Replicas: []image.NodeID{1}}}}, 0)
@@ -102,7 +103,7 @@ func TestEpochsLast(t *testing.T) {
 	for _, c := range []struct {
 		floor int32
 		now   int64
-		want  int32 // the floor after a topic was deleted that had the floor's epoch
+		want  int32 // the floor after deleting a topic whose epoch equals the floor
 	}{
 		{0, 0, 2},
 		{7, 0, 8},

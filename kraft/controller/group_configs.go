@@ -9,51 +9,53 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Configs of a group that act on its RocketMQ consumers (class SubscriptionGroupConfig).
+// Group configs for RocketMQ consumers (class SubscriptionGroupConfig).
 const (
-	// ConsumeEnable says whether the group may read (consumeEnable).
+	// ConsumeEnable controls whether the group can consume (consumeEnable).
 	ConsumeEnable = "consume.enable"
-	// BroadcastEnable says whether it may read as a broadcasting group (consumeBroadcastEnable).
+	// BroadcastEnable controls whether the group can consume in broadcast mode (consumeBroadcastEnable).
 	BroadcastEnable = "consume.broadcast.enable"
-	// OrderlyEnable says whether those that pop get the messages of a queue one after the other (consumeMessageOrderly).
+	// OrderlyEnable controls whether POP consumers receive a queue's messages in order (consumeMessageOrderly).
 	OrderlyEnable = "consume.orderly.enable"
-	// FromMinEnable says whether it starts at the beginning of young queues (consumeFromMinEnable).
+	// FromMinEnable controls whether the group starts at the beginning of recent queues (consumeFromMinEnable).
 	FromMinEnable = "consume.from.min.enable"
-	// ForbiddenTopics are those that it may not read (request UPDATE_AND_GET_GROUP_FORBIDDEN).
+	// ForbiddenTopics lists the topics that the group cannot consume (request UPDATE_AND_GET_GROUP_FORBIDDEN).
 	ForbiddenTopics = "consume.forbidden.topics"
-	// PopTopics are those whose messages it gets by POP (request SET_MESSAGE_REQUEST_MODE); see PopTopic.
+	// PopTopics lists the topics that the group consumes with POP (request SET_MESSAGE_REQUEST_MODE); see PopTopic.
 	PopTopics = "consume.pop.topics"
-	// ColdReadThreshold is how many bytes of cold data it may pull in five seconds (request UPDATE_COLD_DATA_FLOW_CTR_CONFIG).
+	// ColdReadThreshold is the bytes of cold data that the group can pull in five seconds (request
+	// UPDATE_COLD_DATA_FLOW_CTR_CONFIG).
 	ColdReadThreshold = "consume.cold.read.threshold"
-	// MembersNotify says whether members are told when others come and go (notifyConsumerIdsChangedEnable).
+	// MembersNotify controls whether members are notified of membership changes (notifyConsumerIdsChangedEnable).
 	MembersNotify = "members.notify.enable"
-	// RetryMax is after how many failed retries a message is a dead letter (retryMaxTimes).
+	// RetryMax is the number of failed retries after which a message becomes a dead letter (retryMaxTimes).
 	RetryMax = "retry.max"
 	// RetryQueues is the number of queues of the retry topic per broker; 0 drops failed messages (retryQueueNums).
 	RetryQueues = "retry.queues"
-	// RetryPolicy says how long a failed message waits (groupRetryPolicy); see ParseRetryPolicy.
+	// RetryPolicy sets the backoff of failed messages (groupRetryPolicy); see ParseRetryPolicy.
 	RetryPolicy = "retry.policy"
 )
 
 // Configs of share groups (KIP-932).
 const (
-	// ShareLock is how long a member has records (ms), ShareDeliveries how often one is delivered, and ShareLocks how many the group may have or wait for in a
-	// partition.
+	// ShareLock is the record lock duration in ms, ShareDeliveries the delivery count limit, and ShareLocks the limit
+	// of in-flight records per partition.
 	ShareLock       = "share.record.lock.duration.ms"
 	ShareDeliveries = "share.delivery.count.limit"
 	ShareLocks      = "share.partition.max.record.locks"
-	// ShareReset is where the group begins; see ParseOffsetReset.
+	// ShareReset is the group's start position; see ParseOffsetReset.
 	ShareReset = "share.auto.offset.reset"
-	// ShareIsolation says whether it gets records that were not committed.
+	// ShareIsolation controls whether the group receives uncommitted records.
 	ShareIsolation = "share.isolation.level"
-	// ShareRenew says whether members may keep records longer.
+	// ShareRenew controls whether members can renew record locks.
 	ShareRenew = "share.renew.acknowledge.enable"
-	// DeadLetterTopic is where the group's dead letters go (KIP-1191), and DeadLetterCopy says whether they have the record's key and value.
+	// DeadLetterTopic is the group's dead-letter topic (KIP-1191), and DeadLetterCopy controls whether dead letters
+	// include the record's key and value.
 	DeadLetterTopic = "errors.deadletterqueue.topic.name"
 	DeadLetterCopy  = "errors.deadletterqueue.copy.record.enable"
 )
 
-// ConsumerFilter is an expression of SQL92 that says which records the group's Kafka consumers get. The fronts know the grammar.
+// ConsumerFilter is an SQL92 expression that selects the records for the group's Kafka consumers. The fronts parse it.
 const ConsumerFilter = "consumer.filter"
 
 // MaxRetryQueues bounds RetryQueues.
@@ -63,69 +65,67 @@ const MaxRetryQueues = 128
 var groupConfigs = newConfigTable([]ConfigDef{
 	{
 		Name: ConsumeEnable, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
-		Doc: "Whether the group's RocketMQ consumers may read.",
+		Doc: "Whether the group's RocketMQ consumers can consume.",
 	}, {
 		Name: BroadcastEnable, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
-		Doc: "Whether the group's RocketMQ consumers may read as broadcasters, each of them everything.",
+		Doc: "Whether the group's RocketMQ consumers can consume in broadcast mode, in which each receives all messages.",
 	}, {
 		Name: OrderlyEnable, perBroker: true, Type: TypeBoolean, Default: "false", check: oneOf("true", "false"),
-		Doc: "Whether the group's gRPC consumers get the messages of a queue in order: the next ones when those before are acknowledged.",
+		Doc: "Whether the group's gRPC consumers receive a queue's messages in order: the next messages are delivered only after the previous ones are acknowledged.",
 	}, {
 		Name: FromMinEnable, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
-		Doc: "Whether a new group of RocketMQ consumers starts at the beginning of a young queue, whatever its clients prefer.",
+		Doc: "Whether a new RocketMQ consumer group starts at the beginning of a recent queue, regardless of the clients' start position.",
 	}, {
 		Name: ForbiddenTopics, perBroker: true, Type: TypeList, check: anyValue,
-		Doc: "Topics that the group's RocketMQ consumers may not read.",
+		Doc: "Topics that the group's RocketMQ consumers cannot consume.",
 	}, {
 		Name: PopTopics, Type: TypeList, check: since(leasesLevel, checkPopTopics, notKnownYet),
-		Doc: "Topics whose messages the group's RocketMQ consumers get by POP, if they let the broker share them out. With TOPIC:2 each consumer shares its queues " +
-			"with the next two, else all share all.",
+		Doc: "Topics that the group's RocketMQ consumers receive with POP, if they use broker-side rebalancing. With TOPIC:2, each consumer shares its queues with the next two consumers; otherwise all consumers share all queues.",
 	}, {
 		Name: ColdReadThreshold, perBroker: true, Type: TypeLong, optional: true, check: since(coldReadsLevel, whole(64, 0), notKnownYet),
-		Doc: "How many bytes of cold data the group's RocketMQ consumers may pull from a broker in five seconds, in place of rocketmq.cold.read.group.threshold.",
+		Doc: "The bytes of cold data that the group's RocketMQ consumers can pull from a broker in five seconds. Overrides rocketmq.cold.read.group.threshold.",
 	}, {
 		Name: MembersNotify, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
-		Doc: "Whether RocketMQ consumers are told at once when members of their group come and go.",
+		Doc: "Whether RocketMQ consumers are notified immediately when members join or leave their group.",
 	}, {
 		Name: RetryMax, perBroker: true, Type: TypeInt, Default: "16", check: whole(32, 0),
-		Doc: "How often a message that a RocketMQ consumer fails to consume is delivered again, before it goes to the dead letters.",
+		Doc: "The number of times a message is redelivered after a RocketMQ consumer fails to consume it, before it becomes a dead letter.",
 	}, {
 		Name: RetryQueues, perBroker: true, Type: TypeInt, Default: "1", check: between(0, MaxRetryQueues),
-		Doc: "The number of queues of the group's retry topic on each broker; 0 drops what fails.",
+		Doc: "The number of queues of the group's retry topic on each broker. 0 drops failed messages.",
 	}, {
 		Name: RetryPolicy, perBroker: true, Type: TypeString, Default: LevelPolicy, check: checkRetryPolicy,
-		Doc: "How long a failed message waits: levels, customized:ms,ms,… or exponential:initial,max,multiplier.",
+		Doc: "The retry backoff of a failed message: levels, customized:ms,ms,… or exponential:initial,max,multiplier.",
 	},
 	{
 		Name: ConsumerFilter, Type: TypeString, optional: true,
-		check: since(filtersLevel, anyValue, func(string, *configCheck) string { return "not all nodes of the cluster know it yet" }),
-		Doc: "An SQL92 expression over headers, key (KEYS) and tag (TAGS): the group's Kafka consumers get the records that match. It holds for clients " +
-			"whose client.id is the group's name, or what Java's consumers choose by themselves (consumer-GROUP-1).",
+		check: since(filtersLevel, anyValue, func(string, *configCheck) string { return "not supported until all nodes are upgraded" }),
+		Doc:   "An SQL92 expression over headers, key (KEYS) and tag (TAGS). The group's Kafka consumers receive only matching records. It applies to clients whose client.id is the group's name or the Java consumer's default (consumer-GROUP-1).",
 	},
-	consumerTime("consumer.session.timeout.ms", "45000", 1, "After how long without a heartbeat a member is removed, in groups of the consumer protocol (KIP-848)."),
-	consumerTime("consumer.heartbeat.interval.ms", "5000", 1, "How often members send heartbeats, in groups of the consumer protocol (KIP-848)."),
-	consumerTime("consumer.assignment.interval.ms", "0", 0, "The shortest time between two assignments of partitions, in groups of the consumer protocol (KIP-848)."),
-	shareConfig("share.session.timeout.ms", "45000", "After how long without a heartbeat a member is removed from a share group."),
-	shareConfig("share.heartbeat.interval.ms", "5000", "How often members of a share group send heartbeats."),
-	shareConfig(ShareLock, "30000", "How long a member of a share group has a record. Others get it then, unless it has acknowledged it."),
-	shareConfig(ShareDeliveries, "5", "How often a record is delivered to a share group, before it is given up."),
-	shareConfig(ShareLocks, "2000", "How many records of a partition a share group may have or wait for, before it gets new ones."),
+	consumerTime("consumer.session.timeout.ms", "45000", 1, "A member of a consumer-protocol group (KIP-848) is removed after this time without a heartbeat."),
+	consumerTime("consumer.heartbeat.interval.ms", "5000", 1, "The heartbeat interval of a consumer-protocol group (KIP-848)."),
+	consumerTime("consumer.assignment.interval.ms", "0", 0, "The minimum time between two partition assignments in a consumer-protocol group (KIP-848)."),
+	shareConfig("share.session.timeout.ms", "45000", "A member of a share group is removed after this time without a heartbeat."),
+	shareConfig("share.heartbeat.interval.ms", "5000", "The heartbeat interval of a share group."),
+	shareConfig(ShareLock, "30000", "How long a share group member holds an acquired record. An unacknowledged record then becomes available to other members."),
+	shareConfig(ShareDeliveries, "5", "The maximum number of delivery attempts of a record to a share group."),
+	shareConfig(ShareLocks, "2000", "The maximum number of records per partition that a share group can have in flight or awaiting redelivery. At this limit it receives no new records."),
 	{
 		Name: ShareReset, Type: TypeString, Default: "latest", check: since(leasesLevel, checkOffsetReset, notKnownYet),
-		Doc: "Where a new share group begins: latest, earliest, or by_duration:PT1H for what is not older than that.",
+		Doc: "The start position of a new share group: latest, earliest, or by_duration:PT1H for records no older than that duration.",
 	}, {
 		Name: ShareIsolation, Type: TypeString, Default: "read_uncommitted", check: since(leasesLevel, oneOf("read_committed", "read_uncommitted"), notKnownYet),
-		Doc: "Whether a share group gets records of transactions that are open or were aborted, too.",
+		Doc: "Whether a share group also receives records of open and aborted transactions.",
 	}, {
 		Name: ShareRenew, Type: TypeBoolean, Default: "true", check: since(leasesLevel, oneOf("true", "false"), notKnownYet),
-		Doc: "Whether members of a share group may keep records longer, by the acknowledgement RENEW.",
+		Doc: "Whether members of a share group can extend a record lock with the RENEW acknowledgement.",
 	}, {
 		Name: DeadLetterTopic, Type: TypeString, optional: true, check: since(leasesLevel, anyValue, notKnownYet),
-		Doc: "A topic for what can't be delivered to a share group or a group that pops. The topic must have " + TakesDeadLetters + "=true. Without one, these records are the " +
-			"group's dead letters as any other's.",
+		Doc: "The topic for records that cannot be delivered to a share group or POP group. The topic must have " + TakesDeadLetters + "=true. If not set, such records go to the " +
+			"group's default dead-letter topic.",
 	}, {
 		Name: DeadLetterCopy, Type: TypeBoolean, Default: "false", check: since(leasesLevel, oneOf("true", "false"), notKnownYet),
-		Doc: "Whether records in that topic have the key and the value of the original, or only say where it is.",
+		Doc: "Whether records in the dead-letter topic include the original key and value, or only a reference to the original record.",
 	},
 }, nil)
 
@@ -140,15 +140,16 @@ func consumerTime(name, value string, least int64, doc string) ConfigDef {
 	}
 }
 
-func notKnownYet(string, *configCheck) string { return "not all nodes of the cluster know it yet" }
+func notKnownYet(string, *configCheck) string { return "not supported until all nodes are upgraded" }
 
-// PopTopic is one item of PopTopics: a topic, and with how many of the next members each member shares its queues; 0: all share all.
+// PopTopic is one item of PopTopics: a topic, and the number of following members with which each member shares its
+// queues. 0 means that all members share all queues.
 type PopTopic struct {
 	Name  string
 	Share int32
 }
 
-// String is the item as the config has it.
+// String formats the item as in the config.
 func (t PopTopic) String() string {
 	if t.Share <= 0 {
 		return t.Name
@@ -156,7 +157,7 @@ func (t PopTopic) String() string {
 	return t.Name + ":" + strconv.Itoa(int(t.Share))
 }
 
-// ParsePopTopics reads the config. No topic's name has a colon.
+// ParsePopTopics parses the config. Topic names cannot contain a colon.
 func ParsePopTopics(value string) (topics []PopTopic, err error) {
 	for _, item := range splitList(value) {
 		name, share, shared := strings.Cut(item, ":")
@@ -164,7 +165,7 @@ func ParsePopTopics(value string) (topics []PopTopic, err error) {
 		if shared {
 			n, err := strconv.ParseInt(share, 10, 32)
 			if err != nil || n < 0 {
-				return nil, fmt.Errorf("%s has no number behind the colon", quoted(item))
+				return nil, fmt.Errorf("%s has no valid number after the colon", quoted(item))
 			}
 			t.Share = int32(n)
 		}
@@ -180,7 +181,7 @@ func checkPopTopics(value string, _ *configCheck) string {
 	return ""
 }
 
-// GroupSettings are a group's configs, defaults where nothing is set.
+// GroupSettings are a group's effective configs, including defaults.
 type GroupSettings struct {
 	Consume, Broadcast, FromMin, Notify bool
 	Ordered                             bool
@@ -189,8 +190,8 @@ type GroupSettings struct {
 	Retry                               Policy
 }
 
-// SettingsOfGroup reads configs as they stand in an image, as they hold on a broker or, if that is "", where nothing else is said of one. nil
-// means nothing is set.
+// SettingsOfGroup returns the effective settings for a group's stored configs on a broker, or without per-broker
+// overrides if broker is "". configs may be nil.
 func SettingsOfGroup(configs map[string]string, broker string) GroupSettings {
 	text := func(name string) string {
 		value, _ := ConfigOn(configs, name, broker)
@@ -203,7 +204,7 @@ func SettingsOfGroup(configs map[string]string, broker string) GroupSettings {
 		return otherwise
 	}
 	policy, err := ParseRetryPolicy(text(RetryPolicy))
-	if err != nil { // nobody could set it so
+	if err != nil { // unreachable: the value was validated when it was set
 		policy = Policy{}
 	}
 	return GroupSettings{
@@ -214,12 +215,12 @@ func SettingsOfGroup(configs map[string]string, broker string) GroupSettings {
 	}
 }
 
-// saidByTools is how many configs RocketMQ's tools set: all that act on its consumers but ForbiddenTopics.
+// toolConfigCount is the number of configs that RocketMQ's tools set: all consumer configs except ForbiddenTopics.
 const saidByTools = 7
 
-// forgetFromMin makes groups start at the beginning of young queues again that RocketMQ's tools have set up. They say consumeFromMinEnable=false
-// when nobody has asked for it, and no broker of Apache's reads it; here it was stored until all nodes knew better. Tools have always said
-// everything at once, which tells their groups from those where somebody has set this alone.
+// resetFromMin deletes consume.from.min.enable=false from groups that RocketMQ's tools created. The tools send that
+// value by default, and Apache RocketMQ's broker ignores it, but duolog stored it at lower feature levels. The tools
+// always set all configs at once, which distinguishes their groups from those where an operator set only this one.
 func forgetFromMin(d *draft) {
 	var changed []image.Record
 	for g := range d.img.Groups() {

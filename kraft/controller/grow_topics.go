@@ -7,37 +7,38 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// GrowTopics adds queues to topics, each for itself. Its result is *GrowTopicsResult.
+// GrowTopics adds queues to topics, each independently. Its result is *GrowTopicsResult.
 type GrowTopics struct {
 	Topics       []Growth
 	ValidateOnly bool
 }
 
-// Growth says how many queues a topic shall have.
+// Growth is the new queue count of a topic.
 type Growth struct {
-	Name   string // or the alias
-	Queues int32  // in all, not in addition
-	// Assignments place the new partitions by hand.
+	Name   string // name or alias
+	Queues int32  // the new total
+	// Assignments place the new partitions manually.
 	Assignments []Assignment
-	// Assigned says that they are to be placed by hand. A command of version 1 says that, and not how; it is refused.
+	// Assigned means that manual placement was requested. A version 1 command stores only this flag, and is rejected.
 	Assigned bool
-	// Broker is the shard that shall have so many queues, by the name that RocketMQ's clients know; "": all shards together have them.
+	// Broker is the RocketMQ broker name of the shard that Queues applies to. If it is empty, Queues is the total over
+	// all shards.
 	Broker string
 }
 
-// GrowTopicsResult has one answer per topic, in order.
+// GrowTopicsResult has one outcome per topic, in order.
 type GrowTopicsResult struct{ Topics []Outcome }
 
-// Outcome is what became of the part of a command that is about one topic or group.
+// Outcome is the result of a command for one topic or group.
 type Outcome struct {
 	Name string
 	Err  error
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*GrowTopics) Kind() Kind { return KindGrowTopics }
 
-// version is 3 where a topic grows on one broker, else 2 where there are assignments.
+// version is 3 if a topic grows on one broker, otherwise 2 if there are assignments.
 func (c *GrowTopics) version() uint8 {
 	if slices.ContainsFunc(c.Topics, func(g Growth) bool { return g.Broker != "" }) {
 		return 3
@@ -75,7 +76,7 @@ func (c *GrowTopics) decide(d *draft) any {
 		answer := &result.Topics[i]
 		answer.Name = g.Name
 		if twice[g.Name] {
-			answer.Err = refuse(ErrDuplicateTopic, "topic %s stands twice in one request", quoted(g.Name))
+			answer.Err = refuse(ErrDuplicateTopic, "topic %s appears twice in the request", quoted(g.Name))
 			continue
 		}
 		grown, added, err := g.plan(d.img, budget)
@@ -90,7 +91,7 @@ func (c *GrowTopics) decide(d *draft) any {
 	return result
 }
 
-// plan makes the grown topic's record and says how many queues it adds.
+// plan returns the grown topic's record and the number of added queues.
 func (g *Growth) plan(img *image.Image, budget int) (*image.Topic, int, error) {
 	t, err := find(img, TopicRef{Name: g.Name})
 	if err != nil {
@@ -103,18 +104,18 @@ func (g *Growth) plan(img *image.Image, budget int) (*image.Topic, int, error) {
 	added := int(g.Queues) - have
 	switch {
 	case added == 0:
-		return nil, 0, refuse(ErrInvalidQueues, "topic %q: its number of partitions is %d already", g.Name, have)
+		return nil, 0, refuse(ErrInvalidQueues, "topic %q already has %d partitions", g.Name, have)
 	case added < 0:
-		return nil, 0, refuse(ErrInvalidQueues, "topic %q: its number of partitions is %d and can't fall to %d", g.Name, have, g.Queues)
+		return nil, 0, refuse(ErrInvalidQueues, "topic %q has %d partitions and cannot be reduced to %d", g.Name, have, g.Queues)
 	case len(t.Queues)+added > image.MaxQueues:
-		return nil, 0, refuse(ErrInvalidQueues, "topic %q: %d partitions, a topic may have %d", g.Name, len(t.Queues)+added, image.MaxQueues)
+		return nil, 0, refuse(ErrInvalidQueues, "topic %q: %d partitions requested, but a topic can have at most %d", g.Name, len(t.Queues)+added, image.MaxQueues)
 	case added > budget:
-		return nil, 0, refuse(ErrTooManyQueues, "topic %q: one request may add %d partitions in all; send several",
+		return nil, 0, refuse(ErrTooManyQueues, "topic %q: one request can add at most %d partitions in total; send several requests",
 			g.Name, MaxQueuesPerCommand)
 	}
 	place := placeMore(img, t)
 	if place == nil {
-		return nil, 0, refuse(ErrNoShards, "topic %q: the cluster has no shard to put its partitions on", g.Name)
+		return nil, 0, refuse(ErrNoShards, "topic %q: the cluster has no shards for its partitions", g.Name)
 	}
 	if err := place.only(img, g.Name, g.Broker); err != nil {
 		return nil, 0, err
@@ -137,7 +138,7 @@ func (g *Growth) placeByHand(img *image.Image, place *placement, t *image.Topic,
 		return nil, err
 	}
 	if want, have := len(list[0].Replicas), replicasOf(img, t); want != int(have) {
-		return nil, refuse(ErrInvalidAssignment, "topic %q: its partitions have %d replicas, the new ones are to have %d", g.Name, have, want)
+		return nil, refuse(ErrInvalidAssignment, "topic %q: its partitions have %d replicas, but the new assignments have %d", g.Name, have, want)
 	}
 	return place.assigned(img, g.Name, slices.Clip(t.Queues), list)
 }

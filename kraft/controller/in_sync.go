@@ -8,16 +8,16 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// ReportInSync is the word of a shard's leader which replicas lack what is committed; all others are in sync. Kafka has AlterPartition for
-// that. It holds for the leadership in which it is said. Its result is nil.
+// ReportInSync is a shard leader's report of the lagging replicas; all others are in sync. It corresponds to Kafka's
+// AlterPartition, and is valid only for the term in which it is made. Its result is nil.
 type ReportInSync struct {
 	Shard  image.ShardID
-	Node   image.NodeID // who leads
+	Node   image.NodeID // the reporting leader
 	Term   int64
 	Behind []uint64 // raft ids
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*ReportInSync) Kind() Kind { return KindReportInSync }
 
 func (c *ReportInSync) encode(w *enc.Writer) {
@@ -40,10 +40,10 @@ func (c *ReportInSync) decode(r *enc.Reader) {
 func (c *ReportInSync) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "there is no shard %d", c.Shard)
+		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if s.Leader != c.Node || s.Term != c.Term {
-		return refuse(ErrStaleTerm, "shard %d is led by node %d in term %d, what node %d says of its replicas in term %d comes late",
+		return refuse(ErrStaleTerm, "shard %d is led by node %d in term %d; the in-sync report of node %d in term %d is stale",
 			c.Shard, s.Leader, s.Term, c.Node, c.Term)
 	}
 	next := *s
@@ -59,7 +59,8 @@ func (c *ReportInSync) decide(d *draft) any {
 	return nil
 }
 
-// unproven are those of a shard's next replicas that are not in sync: new ones begin empty, and the others are what they were.
+// laggingReplicas returns those of a shard's next replicas that are not in sync: new ones start empty, and the others
+// keep their state.
 func unproven(img *image.Image, s *image.Shard, next []image.Replica) (behind []uint64) {
 	if img.FeatureLevel() < inSyncLevel {
 		return nil

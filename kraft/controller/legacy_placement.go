@@ -6,10 +6,12 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Below placementLevel the state machine itself chose replacements and marked nodes as drained. These rules must stay
-// unchanged: they replay the metadata logs of releases up to 6f7fe4a, and keep the images equal in a rolling upgrade.
+// Below placementLevel the state machine itself chooses replacements and marks nodes as drained. These rules must stay
+// unchanged: they replay the metadata logs of builds before 0.1.0 (up to 6f7fe4a), and keep the images equal in a
+// rolling upgrade.
 
-// legacyDrained notes which nodes lose the last shard that they were to lead, and which get something again.
+// legacyDrained marks a node as drained when it loses its last preferred leadership, and clears the mark of nodes that
+// get a replica.
 func legacyDrained(img *image.Image, s *image.Shard, nodes []image.NodeID) (changed []image.Record) {
 	if img.FeatureLevel() < movesLevel {
 		return nil
@@ -30,7 +32,7 @@ func legacyDrained(img *image.Image, s *image.Shard, nodes []image.NodeID) (chan
 	for _, node := range nodes {
 		note(node, false)
 	}
-	arrived := s.Before == nil || slices.Contains(s.Before, s.Replicas[0].Node) // else it only was about to get the shard
+	arrived := s.Before == nil || slices.Contains(s.Before, s.Replicas[0].Node) // otherwise the shard was only moving to the node
 	if first := s.Replicas[0].Node; arrived && !leads[first] && !slices.Contains(nodes, first) {
 		note(first, true)
 	}
@@ -57,7 +59,7 @@ func (c *RemoveNode) legacyDecide(d *draft) any {
 		}
 		next := legacySubstitute(d.img, s, c.Node)
 		if next == nil {
-			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and there is no other node that could take its place", c.Node, s.Name)
+			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can replace it", c.Node, s.Name)
 		}
 		records = append(records, next)
 	}
@@ -72,8 +74,8 @@ func (c *RemoveNode) legacyDecide(d *draft) any {
 	return nil
 }
 
-// legacySubstitute gives the place of a shard's replica to another node, one in a rack of its own that was not drained if there is; nil if there is
-// none.
+// legacySubstitute moves a shard's replica to another node, preferring an undrained node in a rack without a replica.
+// It returns nil if there is no candidate.
 func legacySubstitute(img *image.Image, s *image.Shard, gone image.NodeID) *image.Shard {
 	replicas := map[image.NodeID]int{}
 	for other := range img.Shards() {

@@ -5,141 +5,141 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// The cluster's feature level stands in its image. While nodes of several versions run, it is what all of them know, so that all decide
-// alike; the quorum's leader raises it when the last one has been upgraded. What a command of a higher level asks for waits for that,
-// and where the controller has learned to decide otherwise, it does as before until then.
+// The cluster's feature level is stored in its image. While nodes run different versions, it is the highest level that
+// all of them support, so that all decide identically. The quorum leader raises it after the last node is upgraded.
+// Until then, commands of a higher level are rejected, and changed rules keep their previous behavior.
 const (
-	// Replicas that leave retire first, and nodes are drained; racks, roles; which replicas are throttled; a topic's further queues go
-	// where it has the fewest.
+	// Departing replicas retire first, and nodes can be drained. Racks, roles and replica throttling. A topic's new
+	// queues go to the shards where it has the fewest.
 	movesLevel = 2
-	// New queues begin with leader epochs above those of deleted topics.
+	// New queues start with leader epochs above those of deleted topics.
 	epochsLevel = 3
-	// Topics and groups may be otherwise on one of RocketMQ's brokers than on the others.
+	// Topics and groups can have per-broker configs for RocketMQ.
 	brokersLevel = 3
-	// Topic configs are taken that a node keeps to in any case, cleanup.policy may be empty, a topic's messages may be larger than a node's
-	// setting says, and a name that only one protocol reserves is free for the other's clients.
+	// Topic configs that match the node's fixed behavior are accepted, cleanup.policy can be empty, a topic's message
+	// limit can exceed the node's, and a name that only one protocol reserves is available to the other's clients.
 	configsLevel = 3
-	// Replicas take in packs of several segments with a snapshot.
+	// Replicas can install snapshots with multi-segment packs.
 	packsLevel = 3
-	// Checkpoints of shards have the numbers of changes that groups made.
+	// Shard checkpoints contain the sequence numbers of group changes.
 	numbersLevel = 3
-	// Leaders tell which replicas are in sync.
+	// Leaders report the in-sync replicas.
 	inSyncLevel = 3
-	// What configs are said to be can be written back.
+	// Described config values can be written back unchanged.
 	writeBackLevel = 3
-	// Topics are compacted. Nodes of lower levels can't read the files that come of it.
+	// Topics can be compacted. Nodes of lower levels cannot read the resulting files.
 	compactionLevel = 3
-	// A node begins its metadata log anew and keeps its shards.
+	// A node can replace its metadata log and keep its shards.
 	forksLevel = 3
-	// Shards know Kafka's transactions.
+	// Shards support Kafka transactions.
 	transactionsLevel = 4
 
-	// Coordinators keep groups of the consumer protocol (KIP-848), whose records older nodes can't read.
+	// Coordinators store consumer-protocol groups (KIP-848), whose records older nodes cannot read.
 	consumerGroupsLevel = 4
 
-	// Coordinators of groups keep the locks of queues, which are in the queues' shards before.
+	// Group coordinators store queue locks. At lower levels the queues' shards store them.
 	locksLevel = 4
 
-	// The metadata has users.
+	// The metadata stores users.
 	usersLevel = 5
 
-	// Shards know what members of groups were lent.
+	// Shards store the leases of group members.
 	leasesLevel = 6
 
-	// The metadata has rules about who may do what.
+	// The metadata stores ACLs.
 	permissionsLevel = 7
 
-	// The metadata keeps passwords, encrypted, for those who sign requests, and knows users who are disabled.
+	// The metadata stores encrypted passwords for request signing, and users can be disabled.
 	signaturesLevel = 8
 
-	// Groups of Kafka's consumers have filters.
+	// Kafka consumer groups can have filters.
 	filtersLevel = 8
 
-	// The metadata has quotas.
+	// The metadata stores quotas.
 	quotasLevel = 8
 
-	// Groups have limits of cold reads.
+	// Groups can have cold read limits.
 	coldReadsLevel = 8
 
-	// Topics may be of message.type=PRIORITY.
+	// Topics can have message.type=PRIORITY.
 	prioritiesLevel = 8
 
 	// The controller drains nodes and balances shards; explicit assignments pin a shard.
 	placementLevel = 9
 
-	// FeatureLevel is the highest that this version knows.
+	// FeatureLevel is the highest level that this version supports.
 	FeatureLevel = 9
 )
 
-// levels are those of commands that the first level does not have.
+// levels lists the commands that require more than the first feature level.
 var levels = []struct {
 	kind    Kind
-	version uint8 // and later ones
+	version uint8 // this and later versions
 	level   int32
 	what    string
 }{
 	{KindRegisterNode, 2, movesLevel, "a node with a rack or a single role (broker.rack, process.roles)"},
-	{KindPlaceReplicas, 1, movesLevel, "moving replicas"}, // that they have arrived can't be told without what the level brings
+	{KindPlaceReplicas, 1, movesLevel, "moving replicas"}, // completion of a move cannot be reported below this level
 	{KindCreateTopics, 3, brokersLevel, "creating a topic on one broker"},
 	{KindGrowTopics, 3, brokersLevel, "adding queues on one broker"},
 	{KindDeleteTopics, 2, brokersLevel, "deleting a topic on one broker"},
 	{KindAlterTopicConfigs, 2, brokersLevel, "changing a topic on one broker"},
 	{KindAlterGroupConfigs, 2, brokersLevel, "changing a group on one broker"},
-	{KindAdmitNode, 2, forksLevel, "to begin a node's metadata log anew"},
-	{KindReportInSync, 1, inSyncLevel, "telling which replicas are in sync"},
-	{KindAlterUsers, 1, usersLevel, "a change of users"},
-	{KindAlterUsers, 2, signaturesLevel, "to keep a password for signatures"},
-	{KindDisableUser, 1, signaturesLevel, "to disable a user"},
-	{KindAlterQuotas, 1, quotasLevel, "a quota"},
-	{KindCreateACLs, 1, permissionsLevel, "a rule about who may do what"},
-	{KindDeleteACLs, 1, permissionsLevel, "to delete rules about who may do what"},
+	{KindAdmitNode, 2, forksLevel, "replacing a node's metadata log"},
+	{KindReportInSync, 1, inSyncLevel, "reporting in-sync replicas"},
+	{KindAlterUsers, 1, usersLevel, "changing users"},
+	{KindAlterUsers, 2, signaturesLevel, "storing a password for request signing"},
+	{KindDisableUser, 1, signaturesLevel, "disabling a user"},
+	{KindAlterQuotas, 1, quotasLevel, "setting a quota"},
+	{KindCreateACLs, 1, permissionsLevel, "creating ACLs"},
+	{KindDeleteACLs, 1, permissionsLevel, "deleting ACLs"},
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
 }
 
-// Balances says whether every node knows the commands that drain nodes and balance shards.
+// Balances reports whether all nodes support the commands that drain nodes and balance shards.
 func Balances(img *image.Image) bool { return img.FeatureLevel() >= placementLevel }
 
-// LargeMessages says whether every node takes messages from the others that are larger than its own setting allows.
+// LargeMessages reports whether all nodes accept replicated messages that exceed their own size limit.
 func LargeMessages(img *image.Image) bool { return img.FeatureLevel() >= configsLevel }
 
-// Compacts says whether every node knows compacted queues.
+// Compacts reports whether all nodes support compacted queues.
 func Compacts(img *image.Image) bool { return img.FeatureLevel() >= compactionLevel }
 
-// Transactions says whether every node knows the commands of Kafka's transactions.
+// Transactions reports whether all nodes support the commands of Kafka transactions.
 func Transactions(img *image.Image) bool { return img.FeatureLevel() >= transactionsLevel }
 
-// ConsumerGroups says whether every node knows groups of the consumer protocol (KIP-848).
+// ConsumerGroups reports whether all nodes support consumer-protocol groups (KIP-848).
 func ConsumerGroups(img *image.Image) bool { return img.FeatureLevel() >= consumerGroupsLevel }
 
-// Leases says whether every node knows the commands by which records are lent to members of groups.
+// Leases reports whether all nodes support the commands that lease records to group members.
 func Leases(img *image.Image) bool { return img.FeatureLevel() >= leasesLevel }
 
-// CoordinatedLocks says whether every node finds the queue locks of orderly groups with their coordinators.
+// CoordinatedLocks reports whether all nodes request the queue locks of orderly groups from the group coordinators.
 func CoordinatedLocks(img *image.Image) bool { return img.FeatureLevel() >= locksLevel }
 
-// MergedPacks says whether every node takes in a shard whose packs have several segments.
+// MergedPacks reports whether all nodes can install a shard with multi-segment packs.
 func MergedPacks(img *image.Image) bool { return img.FeatureLevel() >= packsLevel }
 
-// NumberedChanges says whether every node knows checkpoints with the numbers of groups' changes.
+// NumberedChanges reports whether all nodes support checkpoints with the sequence numbers of group changes.
 func NumberedChanges(img *image.Image) bool { return img.FeatureLevel() >= numbersLevel }
 
-// Allowed says why a command can't be proposed in this cluster yet, nil if it can.
+// Allowed returns an error if the cluster's feature level is too low for a command.
 func Allowed(img *image.Image, kind, version uint8) error {
 	for _, l := range levels {
 		if uint8(l.kind) == kind && version >= l.version && img.FeatureLevel() < l.level {
-			return refuse(ErrFeatureLevel, "%s needs feature level %d, the cluster has %d: upgrade all nodes, and remove those that are gone",
+			return refuse(ErrFeatureLevel, "%s requires feature level %d, but the cluster has %d: upgrade all nodes, and remove permanently stopped ones",
 				l.what, l.level, img.FeatureLevel())
 		}
 	}
 	return nil
 }
 
-// RaiseLevel says that all nodes know a feature level. It is never lowered. Its result is nil.
+// RaiseLevel records that all nodes support a feature level. The level is never lowered. Its result is nil.
 type RaiseLevel struct{ Level int32 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }
 
 func (c *RaiseLevel) encode(w *enc.Writer) { w.Int(int64(c.Level)) }
@@ -150,7 +150,7 @@ func (c *RaiseLevel) decide(d *draft) any {
 		next := *cluster
 		next.FeatureLevel = c.Level
 		if cluster.FeatureLevel < epochsLevel && c.Level >= epochsLevel {
-			next.EpochFloor = max(next.EpochFloor, highestTerm(d.img)+1) // no topic was shown with more than a term until now
+			next.EpochFloor = max(next.EpochFloor, highestTerm(d.img)+1) // until now, no leader epoch has exceeded its shard's term
 		}
 		d.put(&next)
 		if cluster.FeatureLevel < brokersLevel && c.Level >= brokersLevel {

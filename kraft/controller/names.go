@@ -10,14 +10,15 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// reserved are names that clients may not create, and for whom: both protocols have internal topics, which its tools and clients take for
-// something else than a topic of a user. What only the other protocol reserves is free, unless the node itself uses the name.
+// reserved maps the names that clients cannot create to the affected protocols. Both protocols have internal topics
+// that their tools and clients treat specially. A name that only the other protocol reserves is available, unless the
+// node itself uses it.
 var reserved = map[string]reservation{
-	image.OffsetsTopic:           forAll, // shows groups to Kafka's clients
-	"__cluster_metadata":         forAll, // its quorum is
-	"TBW102":                     forAll, // its route tells RocketMQ's clients where topics may be made
-	"TRANS_CHECK_MAX_TIME_TOPIC": forAll, // where transactional messages end that nobody decides about
-	"RMQ_SYS_TRACE_TOPIC":        forAll, // made for clients that trace
+	image.OffsetsTopic:           forAll, // exposes groups to Kafka clients
+	"__cluster_metadata":         forAll, // the name of the metadata quorum's log
+	"TBW102":                     forAll, // its route lists the brokers on which RocketMQ clients can auto-create topics
+	"TRANS_CHECK_MAX_TIME_TOPIC": forAll, // receives transactional messages that are never resolved
+	"RMQ_SYS_TRACE_TOPIC":        forAll, // created for clients that trace messages
 	"__transaction_state":        forKafka,
 	"__share_group_state":        forKafka,
 	"SCHEDULE_TOPIC_XXXX":        forRocketMQ,
@@ -26,7 +27,7 @@ var reserved = map[string]reservation{
 	"CHECKPOINT_TOPIC":           forRocketMQ,
 }
 
-// reservation says whose clients may not create a topic.
+// reservation is the set of protocols whose clients cannot create a topic.
 type reservation uint8
 
 const (
@@ -35,7 +36,8 @@ const (
 	forAll = forKafka | forRocketMQ
 )
 
-// reservationOf finds a name's. RocketMQ's are those of class TopicValidator; BenchmarkTest is one, too, but its own benchmark writes to it.
+// reservationOf returns a name's reservation. RocketMQ's names come from class TopicValidator, except BenchmarkTest, to
+// which its own benchmark writes.
 func reservationOf(name string) reservation {
 	switch {
 	case image.GroupTopic(name):
@@ -46,10 +48,10 @@ func reservationOf(name string) reservation {
 	return reserved[name]
 }
 
-// Reserved says whether a name is that of an internal topic of either protocol.
+// Reserved reports whether a name belongs to an internal topic of either protocol.
 func Reserved(name string) bool { return reservationOf(name) != 0 }
 
-// reservedFrom says whether clients of a protocol may not create a topic of this name.
+// reservedFrom reports whether clients of a protocol are barred from creating a topic with this name.
 func reservedFrom(name string, origin image.Origin) bool {
 	switch origin {
 	case image.ByKafka:
@@ -60,8 +62,8 @@ func reservedFrom(name string, origin image.Origin) bool {
 	return Reserved(name)
 }
 
-// CheckTopicName says whether a topic may be named so by clients of a protocol, in itself: legal and not reserved. A front may
-// ask it before it proposes.
+// CheckTopicName checks that a name is legal and not reserved for clients of a protocol, regardless of existing topics.
+// A front can call it before proposing.
 func CheckTopicName(name string, origin image.Origin, internal bool) error {
 	if err := checkSpelling(name, origin, internal); err != nil {
 		return err
@@ -73,7 +75,7 @@ func CheckTopicName(name string, origin image.Origin, internal bool) error {
 }
 
 func errReserved(name string) error {
-	return refuse(ErrReservedTopicName, "topic name %q: the broker keeps it for itself", name)
+	return refuse(ErrReservedTopicName, "topic name %q is reserved for internal use", name)
 }
 
 func checkSpelling(name string, origin image.Origin, internal bool) error {
@@ -97,32 +99,32 @@ const (
 	rocketRule = `RocketMQ names have 1 to 127 letters, digits, "_", "-", "%" or "|"`
 )
 
-// quoted keeps a sentence short whatever a client sent.
+// quoted quotes and truncates a client-supplied name, to keep error messages short.
 func quoted(name string) string { return strconv.Quote(text.Short(name, text.MaxName)) }
 
-// checkNewName adds to CheckTopicName what other topics forbid.
+// checkNewName extends CheckTopicName with checks for conflicts with existing topics.
 func checkNewName(img *image.Image, name string, origin image.Origin, internal bool) error {
-	if _, ok := img.Topic(name); ok { // the broker's own, too
-		return refuse(ErrTopicExists, "topic %q exists already", name)
+	if _, ok := img.Topic(name); ok { // including internal topics
+		return refuse(ErrTopicExists, "topic %q already exists", name)
 	}
 	if err := CheckTopicName(name, origin, internal); err != nil {
 		return err
 	}
-	if !internal && Reserved(name) && img.FeatureLevel() < configsLevel { // older nodes refuse it
+	if !internal && Reserved(name) && img.FeatureLevel() < configsLevel { // older nodes reject it
 		return errReserved(name)
 	}
 	if other, ok := img.AliasOwner(name); ok {
-		return refuse(ErrTopicNameCollision, "topic %q: this is the alias of topic %q (%s)", name, other.Name, image.Alias)
+		return refuse(ErrTopicNameCollision, "topic %q: the name is already the alias of topic %q (%s)", name, other.Name, image.Alias)
 	}
 	if other, ok := img.Collision(name); ok {
-		return refuse(ErrTopicNameCollision, `topic %q: topic %q differs from it only in "." and "_", which metrics can't tell apart`,
+		return refuse(ErrTopicNameCollision, `topic %q collides with topic %q: they differ only in "." and "_", which metric names do not distinguish`,
 			name, other.Name)
 	}
 	return nil
 }
 
-// aliasFor chooses the alias of a topic: the one that was asked for, else the default one. It may be "". A clash is
-// refused, except for the broker's own topics, which get an alias that is free.
+// aliasFor returns a topic's alias: the requested one, or else the default, which may be "". A conflict is rejected,
+// except for internal topics, which get an unused alias.
 func aliasFor(img *image.Image, name, wanted string, internal bool) (string, error) {
 	alias := wanted
 	if alias == "" {
@@ -144,14 +146,14 @@ func aliasClash(img *image.Image, name, alias string) error {
 		return nil
 	}
 	if other, ok := img.Resolve(alias); ok && other.Name != name {
-		return refuse(ErrTopicNameCollision, "topic %q would have the alias %q, which topic %q has; set another (%s)",
+		return refuse(ErrTopicNameCollision, "topic %q would have the alias %q, which topic %q already uses; set another (%s)",
 			name, alias, other.Name, image.Alias)
 	}
 	return nil
 }
 
-// freeAlias appends a hash of the name, and a number should even that be taken. It gives up, with no alias, on a name so
-// long that the result would not be legal.
+// freeAlias appends a hash of the name, incremented if that is also taken. It returns "" if the name is too long for a
+// legal result.
 func freeAlias(img *image.Image, name, alias string) string {
 	h := fnv.New32a()
 	h.Write([]byte(name))

@@ -8,14 +8,14 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// AlterNodeSettings changes what is set on running nodes, over what they were started with. A change's Name is a node's
-// number, or empty for all nodes. Its result is *AlterConfigsResult.
+// AlterNodeSettings changes the dynamic settings that override nodes' startup configuration. A change's Name is a node
+// id, or empty for all nodes. Its result is *AlterConfigsResult.
 //
-// Which settings there are and which values they take is the proposer's to know: the quorum keeps them for the node, and does
-// not go by them itself.
+// The proposer validates names and values: the quorum only stores the settings for the nodes and does not interpret
+// them.
 type AlterNodeSettings struct{ Nodes []ConfigChange }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AlterNodeSettings) Kind() Kind { return KindAlterNodeSettings }
 
 func (c *AlterNodeSettings) encode(w *enc.Writer) { encodeChanges(w, c.Nodes) }
@@ -34,13 +34,13 @@ func (c *AlterNodeSettings) decide(d *draft) any {
 	return result
 }
 
-// planSettings makes the record of a node's settings, or its removal when nothing is set any more; nil if nothing changes.
+// planSettings returns the record of a node's settings, its removal if no settings remain, or nil if nothing changes.
 func (c *ConfigChange) planSettings(img *image.Image) (image.Record, error) {
 	id := image.NoNode
 	if c.Name != "" {
 		n, err := strconv.ParseUint(c.Name, 10, 31)
 		if err != nil {
-			return nil, refuse(ErrInvalidRequest, "%s is no number of a node", quoted(c.Name))
+			return nil, refuse(ErrInvalidRequest, "%s is not a node id", quoted(c.Name))
 		}
 		id = image.NodeID(n)
 	}
@@ -52,13 +52,13 @@ func (c *ConfigChange) planSettings(img *image.Image) (image.Record, error) {
 	for _, op := range c.Ops {
 		switch {
 		case op.Name == "" || len(op.Name) > image.MaxNameBytes:
-			return nil, refuse(ErrInvalidRequest, "setting %s: a name has 1 to %d bytes", quoted(op.Name), image.MaxNameBytes)
+			return nil, refuse(ErrInvalidRequest, "setting %s: the name must be 1 to %d bytes", quoted(op.Name), image.MaxNameBytes)
 		case op.Op == OpDelete:
 			delete(settings, op.Name)
 		case op.Op != OpSet || op.Value == nil:
-			return nil, refuse(ErrInvalidRequest, "setting %q of a node is set or deleted, nothing else", op.Name)
+			return nil, refuse(ErrInvalidRequest, "node setting %q supports only set and delete", op.Name)
 		case len(*op.Value) > image.MaxConfigBytes:
-			return nil, refuse(ErrInvalidConfig, "setting %q: its value has %d bytes, the limit is %d", op.Name, len(*op.Value), image.MaxConfigBytes)
+			return nil, refuse(ErrInvalidConfig, "setting %q: the value has %d bytes, the limit is %d", op.Name, len(*op.Value), image.MaxConfigBytes)
 		default:
 			settings[op.Name] = *op.Value
 		}

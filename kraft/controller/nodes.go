@@ -7,13 +7,13 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// RegisterNode makes a start of a node known, with the addresses it listens on. The node is fenced until FenceNode lifts
-// that. The same incarnation may register again to change its addresses. Its result is nil.
+// RegisterNode registers an incarnation of a node with its listener addresses. The node is fenced until FenceNode
+// unfences it. The same incarnation can register again to change its addresses. Its result is nil.
 //
-// Previous is how a copied data directory is found out. Each start registers under a new incarnation and names the one
-// before, which it read in its data directory; what the image holds must be that one. Of two copies of a directory only
-// the one that starts first continues the chain; the other, or the original after its copy, is refused with
-// ErrCopiedDirectory. A directory that was moved continues it, whatever its path, mount or inode.
+// Previous detects copied data directories. Each start registers a new incarnation and names the previous one, read
+// from its data directory, which must match the image. Of two copies of a directory, only the one that starts first
+// continues the chain; the other, even if it is the original, is rejected with ErrCopiedDirectory. A moved directory
+// continues the chain, regardless of its path, mount or inode.
 type RegisterNode struct {
 	ClusterID   string
 	Node        image.NodeID
@@ -25,10 +25,10 @@ type RegisterNode struct {
 	Role        image.Role
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*RegisterNode) Kind() Kind { return KindRegisterNode }
 
-// version is 2 where there is a rack, and 3 where the node has one role.
+// version is 3 if the node has a single role, otherwise 2 if it has a rack.
 func (c *RegisterNode) version() uint8 {
 	switch {
 	case c.Role != image.BothRoles:
@@ -80,7 +80,7 @@ func (c *RegisterNode) decodeMore(version uint8, r *enc.Reader) {
 
 func (c *RegisterNode) decide(d *draft) any {
 	if c.ClusterID != d.img.ClusterID() {
-		return refuse(ErrOtherCluster, "node %d comes from cluster %q, this is %q", c.Node, c.ClusterID, d.img.ClusterID())
+		return refuse(ErrOtherCluster, "node %d belongs to cluster %q, but this is cluster %q", c.Node, c.ClusterID, d.img.ClusterID())
 	}
 	if err := c.checkListeners(); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (c *RegisterNode) decide(d *draft) any {
 	}
 	for n := range d.img.Nodes() {
 		if n.Directory == c.Directory && n.ID != c.Node {
-			return refuse(ErrCopiedDirectory, "node %d comes with data directory %s, which is that of node %d: it is a copy, or node.id is wrong",
+			return refuse(ErrCopiedDirectory, "node %d has data directory %s, which belongs to node %d: the directory is a copy, or node.id is wrong",
 				c.Node, image.FormatUUID(c.Directory), n.ID)
 		}
 	}
@@ -104,7 +104,7 @@ func (c *RegisterNode) decide(d *draft) any {
 		return nil
 	}
 	if known.Directory != c.Directory {
-		return refuse(ErrDirectoryMismatch, "node %d is registered with data directory %s and comes with %s; give the new one another node.id",
+		return refuse(ErrDirectoryMismatch, "node %d is registered with data directory %s, but started with %s; give the new node another node.id",
 			c.Node, image.FormatUUID(known.Directory), image.FormatUUID(c.Directory))
 	}
 	next.Drained = known.Drained
@@ -114,30 +114,30 @@ func (c *RegisterNode) decide(d *draft) any {
 		return nil
 	}
 	if known.Incarnation != c.Previous {
-		return refuse(ErrCopiedDirectory, "node %d was started since from another copy of this data directory; start that one, or remove this one",
+		return refuse(ErrCopiedDirectory, "node %d has since been started from another copy of this data directory; start that copy, or remove this one",
 			c.Node)
 	}
 	d.put(next)
 	return nil
 }
 
-// checkRole refuses a node that comes without a role which it has had, and which others count on.
+// checkRole rejects a node that drops a role on which the cluster still depends.
 func (c *RegisterNode) checkRole(img *image.Image) error {
 	switch c.Role {
 	case image.BrokerRole:
-		votes := true // who founds a cluster does so before it is written down
+		votes := true // a founder votes before the quorum's members are recorded
 		if q, known := img.Quorum(); known {
 			m, _ := q.Member(c.Node)
 			votes = m.Voter
 		}
 		if votes {
-			return refuse(ErrNodeInUse, "node %d votes in the metadata quorum and comes as a broker alone (process.roles): take its vote first, by duolog quorum remove %d",
+			return refuse(ErrNodeInUse, "node %d is a voter in the metadata quorum, but has process.roles=broker: remove its vote first with duolog quorum remove %d",
 				c.Node, c.Node)
 		}
 	case image.ControllerRole:
 		for s := range img.Shards() {
 			if _, here := s.KeptOn(c.Node); here {
-				return refuse(ErrNodeInUse, "node %d has a replica of shard %q and comes as a controller alone (process.roles): empty it first, by duolog node drain %d",
+				return refuse(ErrNodeInUse, "node %d has a replica of shard %q, but has process.roles=controller: drain it first with duolog node drain %d",
 					c.Node, s.Name, c.Node)
 			}
 		}
@@ -150,7 +150,7 @@ func (c *RegisterNode) checkListeners() error {
 	for _, l := range c.Listeners {
 		switch {
 		case l.Name == "" || names[l.Name]:
-			return refuse(ErrInvalidRequest, "node %d: listener name %q is empty or stands twice (advertised.listeners)", c.Node, l.Name)
+			return refuse(ErrInvalidRequest, "node %d: listener name %q is empty or duplicated (advertised.listeners)", c.Node, l.Name)
 		case l.Host == "" || l.Host == "0.0.0.0" || l.Host == "::":
 			return refuse(ErrInvalidRequest, "node %d: listener %s advertises host %q, which no client can reach (advertised.listeners)",
 				c.Node, l.Name, l.Host)
@@ -162,15 +162,15 @@ func (c *RegisterNode) checkListeners() error {
 	return nil
 }
 
-// FenceNode hides a node from clients, or shows it. It holds for one incarnation: said of an older one it is refused, so
-// that a late word about a former start does no harm. Its result is nil.
+// FenceNode fences a node, which hides it from clients, or unfences it. It applies to one incarnation and is rejected
+// for an older one, so that a delayed command about a previous start is harmless. Its result is nil.
 type FenceNode struct {
 	Node        image.NodeID
 	Incarnation image.UUID
 	Fenced      bool
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*FenceNode) Kind() Kind { return KindFenceNode }
 
 func (c *FenceNode) encode(w *enc.Writer) {
@@ -197,14 +197,14 @@ func (c *FenceNode) decide(d *draft) any {
 	return nil
 }
 
-// incarnation finds a node that must be registered with this incarnation.
+// incarnation returns a node if it is registered with the given incarnation.
 func incarnation(img *image.Image, id image.NodeID, inc image.UUID) (*image.Node, error) {
 	known, ok := img.Node(id)
 	if !ok {
 		return nil, refuse(ErrUnknownNode, "node %d is not registered", id)
 	}
 	if known.Incarnation != inc {
-		return nil, refuse(ErrStaleIncarnation, "node %d: a newer start of this node has registered", id)
+		return nil, refuse(ErrStaleIncarnation, "node %d: a newer incarnation is registered", id)
 	}
 	return known, nil
 }

@@ -8,16 +8,17 @@ import (
 	"time"
 )
 
-// OffsetReset is where a group begins that has committed nothing: at the end, unless a field says otherwise.
+// OffsetReset is the start position of a group without committed offsets. The zero value means the end.
 type OffsetReset struct {
-	Earliest bool          // with the first record that is kept
-	Ago      time.Duration // with what is not older than that
+	Earliest bool          // start at the first retained record
+	Ago      time.Duration // start at the first record no older than this
 }
 
-// byDuration is how the values begin that name a time (KIP-1106).
+// byDuration is the prefix of values that specify a duration (KIP-1106).
 const byDuration = "by_duration:"
 
-// ParseOffsetReset reads ShareReset: latest, earliest or by_duration with a time as java.time.Duration writes it. "" is latest.
+// ParseOffsetReset parses ShareReset: latest, earliest, or by_duration with a duration in java.time.Duration format. ""
+// means latest.
 func ParseOffsetReset(value string) (OffsetReset, error) {
 	switch {
 	case value == "" || value == "latest":
@@ -28,19 +29,19 @@ func ParseOffsetReset(value string) (OffsetReset, error) {
 		ago, err := parseISO(strings.TrimPrefix(value, byDuration))
 		return OffsetReset{Ago: ago}, err
 	}
-	return OffsetReset{}, fmt.Errorf("it must be latest, earliest, or %sPT1H for one hour", byDuration)
+	return OffsetReset{}, fmt.Errorf("must be latest, earliest, or a duration such as %sPT1H", byDuration)
 }
 
 var isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d{1,9})?)S)?)?$`)
 
-// maxDays bounds a duration to what fits.
+// maxDays limits a duration so that it fits in a time.Duration.
 const maxDays = 100 * 365
 
-// parseISO reads a duration of ISO 8601, such as P1DT12H or PT0.5S.
+// parseISO parses an ISO 8601 duration, such as P1DT12H or PT0.5S.
 func parseISO(text string) (time.Duration, error) {
 	parts := isoDuration.FindStringSubmatch(strings.ToUpper(text))
 	if parts == nil || parts[0] == "P" || parts[2] == "T" {
-		return 0, fmt.Errorf("%s is no time; PT1H is one hour, P7D a week", quoted(text))
+		return 0, fmt.Errorf("%s is not an ISO 8601 duration; PT1H is one hour, P7D one week", quoted(text))
 	}
 	total := 0.0
 	for _, unit := range []struct {

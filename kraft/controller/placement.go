@@ -7,17 +7,18 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// placement deals queues out over the shards in turn. A topic's local ids on a shard stay dense and in partition order.
+// placement distributes queues over the shards round-robin. A topic's local ids on a shard stay dense and in partition
+// order.
 type placement struct {
 	img    *image.Image
 	shards []image.ShardID
-	turn   int                     // index in shards of the next queue's home
+	turn   int                     // index in shards of the next queue's shard
 	have   map[image.ShardID]int32 // queues of this topic on each shard
-	even   bool                    // shards that have fewer come first
+	even   bool                    // prefer shards with fewer queues
 }
 
-// placeNew starts a new topic at a shard that depends on its id, so that topics with one queue don't all meet on the
-// first shard. It is nil if there is no shard.
+// placeNew starts a new topic at a shard derived from its id, so that single-queue topics do not all land on the first
+// shard. It returns nil if there are no shards.
 func placeNew(img *image.Image, id image.UUID) *placement {
 	p := newPlacement(img)
 	if p != nil {
@@ -26,7 +27,7 @@ func placeNew(img *image.Image, id image.UUID) *placement {
 	return p
 }
 
-// placeMore goes on behind a topic's last queue.
+// placeMore continues after a topic's last queue.
 func placeMore(img *image.Image, t *image.Topic) *placement {
 	p := newPlacement(img)
 	if p == nil {
@@ -53,20 +54,20 @@ func newPlacement(img *image.Image) *placement {
 	return p
 }
 
-// only makes all further queues go to one broker; to any if broker is "".
+// only restricts further queues to one broker, unless broker is "".
 func (p *placement) only(img *image.Image, topic, broker string) error {
 	if broker == "" {
 		return nil
 	}
 	s, ok := img.ShardByName(broker)
 	if !ok {
-		return refuse(ErrUnknownShard, "topic %q: there is no broker %s", topic, quoted(broker))
+		return refuse(ErrUnknownShard, "topic %q: unknown broker %s", topic, quoted(broker))
 	}
 	p.shards, p.turn = []image.ShardID{s.ID}, 0
 	return nil
 }
 
-// next appends the homes of count more queues.
+// next appends the placements of count more queues.
 func (p *placement) next(homes []image.Placement, count int) []image.Placement {
 	homes = slices.Grow(homes, count)
 	for range count {
@@ -79,14 +80,15 @@ func (p *placement) next(homes []image.Placement, count int) []image.Placement {
 	return homes
 }
 
-// home is the place of one more queue on a shard.
+// addQueue returns the placement of one more queue on a shard.
 func (p *placement) home(shard image.ShardID) image.Placement {
 	home := image.Placement{Shard: shard, LocalID: p.have[shard], EpochBase: epochBase(p.img, shard)}
 	p.have[shard]++
 	return home
 }
 
-// poorest is where the topic has the fewest queues: shards may have come since it got its first ones.
+// leastLoaded returns the shard with the fewest queues of the topic. Shards may have been added since the topic was
+// created.
 func (p *placement) poorest() int {
 	best := p.turn
 	for i := range p.shards {

@@ -10,8 +10,8 @@ import (
 // ProducerIDBlock is how many producer ids a node gets at once (Kafka: ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE).
 const ProducerIDBlock = 1000
 
-// AllocateProducerIDs hands a block of producer ids to a node. A block is never handed out twice; what a node does not
-// use of it is lost. Its result is *ProducerIDs.
+// AllocateProducerIDs allocates a block of producer ids to a node. A block is never allocated twice, and unused ids are
+// lost. Its result is *ProducerIDs.
 type AllocateProducerIDs struct {
 	Node        image.NodeID
 	Incarnation image.UUID
@@ -23,7 +23,7 @@ type ProducerIDs struct {
 	Count int
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AllocateProducerIDs) Kind() Kind { return KindAllocateProducerIDs }
 
 func (c *AllocateProducerIDs) encode(w *enc.Writer) {
@@ -41,7 +41,7 @@ func (c *AllocateProducerIDs) decide(d *draft) any {
 	}
 	first := d.img.NextProducerID()
 	if first > math.MaxInt64-ProducerIDBlock {
-		return refuse(ErrProducerIDsUsedUp, "all producer ids are handed out, the next one would be %d", first)
+		return refuse(ErrProducerIDsUsedUp, "producer ids are exhausted; the next id would be %d", first)
 	}
 	d.put(&image.ProducerIDs{Next: first + ProducerIDBlock})
 	return &ProducerIDs{First: first, Count: ProducerIDBlock}

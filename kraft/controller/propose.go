@@ -2,19 +2,19 @@ package controller
 
 import "context"
 
-// Proposer puts commands into the metadata log. Propose returns what became of one: a pointer to the command's result, nil if it has none,
+// Proposer appends commands to the metadata log. Propose returns a pointer to the command's result, nil if it has none,
 // or an error.
 type Proposer interface {
 	Propose(ctx context.Context, cmd Command) (any, error)
 }
 
-// Answered is a command whose result is an R.
+// CommandWithResult is a command whose result type is R.
 type Answered[R any] interface {
 	Command
 	answers(*R)
 }
 
-// Propose proposes a command that has a result, and returns that.
+// Propose proposes a command and returns its typed result.
 func Propose[R any](ctx context.Context, p Proposer, cmd Answered[R]) (*R, error) {
 	result, err := p.Propose(ctx, cmd)
 	if err != nil {

@@ -8,11 +8,11 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// FoundQuorum writes down who founded the metadata quorum, once; the quorum's leader knows it from its data directory. Its result
-// is nil.
+// FoundQuorum records the initial members of the metadata quorum, once. The quorum leader reads them from its data
+// directory. Its result is nil.
 type FoundQuorum struct{ Members []image.Member }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*FoundQuorum) Kind() Kind { return KindFoundQuorum }
 
 func (c *FoundQuorum) encode(w *enc.Writer) {
@@ -45,22 +45,22 @@ func (c *FoundQuorum) decide(d *draft) any {
 	return nil
 }
 
-// AdmitNode gives a node's data directory a replica of the metadata log: a new node's, which follows, or that of a node that
-// has lost its old one and takes its place, also in the shards that have a replica there. Its result is *AdmitNodeResult. Asked
-// again for the same directory it answers the same.
+// AdmitNode assigns a replica of the metadata log to a node's data directory. A new node becomes an observer. A node
+// that has lost its directory takes over its previous role, and its shard replicas are recreated. Its result is
+// *AdmitNodeResult. The command is idempotent for the same directory.
 type AdmitNode struct {
 	Node      image.NodeID
 	Directory image.UUID
-	Address   string // where the others reach the node until it is registered
-	// Lost is the replica id with which a directory that is a member can't go on, because its metadata log is not the others'; 0: none. It
-	// gets another one, and keeps what it has of the shards.
+	Address   string // the node's address until it registers
+	// Lost is the replica id of a member whose metadata log has diverged, or 0. The directory gets a new id and keeps
+	// its shard data.
 	Lost uint64
 }
 
-// AdmitNodeResult is the replica id that the directory got.
+// AdmitNodeResult is the replica id assigned to the directory.
 type AdmitNodeResult struct{ Replica uint64 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AdmitNode) Kind() Kind { return KindAdmitNode }
 
 func (c *AdmitNode) encode(w *enc.Writer) {
@@ -88,7 +88,7 @@ func (c *AdmitNode) decodeMore(_ uint8, r *enc.Reader) { c.Lost = r.Uint(math.Ma
 func (c *AdmitNode) decide(d *draft) any {
 	q, known := d.img.Quorum()
 	if !known {
-		return refuse(ErrQuorumUnknown, "the cluster has just begun; try again")
+		return refuse(ErrQuorumUnknown, "the cluster is still bootstrapping; try again")
 	}
 	old, had := q.Member(c.Node)
 	same := had && old.Directory == c.Directory
@@ -96,19 +96,19 @@ func (c *AdmitNode) decide(d *draft) any {
 		return &AdmitNodeResult{Replica: old.Replica}
 	}
 	if n, ok := d.img.Node(c.Node); ok && !n.Fenced && same {
-		return refuse(ErrNodeInUse, "node %d was heard of a moment ago; it is admitted when the others know that it has stopped", c.Node)
+		return refuse(ErrNodeInUse, "node %d still has an active session; it is admitted once it has been fenced", c.Node)
 	} else if ok && !n.Fenced {
-		return refuse(ErrDirectoryMismatch, "node %d runs with data directory %s, another one comes with %s: two nodes have the same node.id",
+		return refuse(ErrDirectoryMismatch, "node %d is running with data directory %s, but another node requests admission with %s: two nodes have the same node.id",
 			c.Node, image.FormatUUID(n.Directory), image.FormatUUID(c.Directory))
 	}
 	if !had && len(q.Members) >= image.MaxMembers {
-		return refuse(ErrInvalidVoters, "%d nodes follow the metadata quorum already, which is the limit", len(q.Members))
+		return refuse(ErrInvalidVoters, "the metadata quorum already has the maximum of %d members", len(q.Members))
 	}
 	next := &image.Quorum{Next: q.Next + 1, Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool { return m.Node == c.Node })}
 	next.Members = append(next.Members, image.Member{Replica: q.Next, Node: c.Node, Directory: c.Directory, Address: c.Address, Voter: old.Voter})
 	records := []image.Record{next}
 	if _, ok := d.img.Node(c.Node); ok {
-		records = append(records, image.RemoveNode(c.Node)) // it registers anew, with the new directory
+		records = append(records, image.RemoveNode(c.Node)) // it registers again with the new directory
 	}
 	for s := range d.img.Shards() {
 		if _, kept := s.KeptOn(c.Node); kept && !same {
@@ -119,13 +119,13 @@ func (c *AdmitNode) decide(d *draft) any {
 	return &AdmitNodeResult{Replica: q.Next}
 }
 
-// SetVoter makes a member of the metadata quorum a voter, or one that follows. Its result is nil.
+// SetVoter makes a member of the metadata quorum a voter or an observer. Its result is nil.
 type SetVoter struct {
 	Node  image.NodeID
 	Voter bool
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*SetVoter) Kind() Kind { return KindSetVoter }
 
 func (c *SetVoter) encode(w *enc.Writer) {
@@ -138,18 +138,18 @@ func (c *SetVoter) decode(r *enc.Reader) { c.Node, c.Voter = decodeNodeID(r), r.
 func (c *SetVoter) decide(d *draft) any {
 	q, known := d.img.Quorum()
 	if !known {
-		return refuse(ErrQuorumUnknown, "a node that is alone has nobody else to vote or to follow; others join it by its listener CONTROLLER")
+		return refuse(ErrQuorumUnknown, "a single node has no other quorum members; other nodes must first join through its CONTROLLER listener")
 	}
 	next := &image.Quorum{Next: q.Next, Members: slices.Clone(q.Members)}
 	i := slices.IndexFunc(next.Members, func(m image.Member) bool { return m.Node == c.Node })
 	if i < 0 {
-		return refuse(ErrUnknownNode, "node %d does not follow the metadata quorum: start it with controller.quorum.voters first", c.Node)
+		return refuse(ErrUnknownNode, "node %d is not a member of the metadata quorum: start it with controller.quorum.voters first", c.Node)
 	}
 	if next.Members[i].Voter == c.Voter {
 		return nil
 	}
 	if n, ok := d.img.Node(c.Node); ok && c.Voter && n.Role == image.BrokerRole {
-		return refuse(ErrInvalidVoters, "node %d is a broker alone and never votes (process.roles)", c.Node)
+		return refuse(ErrInvalidVoters, "node %d has process.roles=broker and cannot vote", c.Node)
 	}
 	if n, ok := d.img.Node(c.Node); ok && c.Voter && Balances(d.img) && n.Drained && n.Role != image.ControllerRole {
 		return refuse(ErrInvalidVoters, "node %d is drained and cannot vote; run duolog node drain %d --cancel first", c.Node, c.Node)

@@ -8,7 +8,8 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// AlterQuotas changes what clients may take, for each entity by itself. Its result is *AlterConfigsResult, with an outcome for each change.
+// AlterQuotas changes client quotas, independently per entity. Its result is *AlterConfigsResult, with one outcome per
+// change.
 type AlterQuotas struct{ Changes []QuotaChange }
 
 // QuotaChange sets and removes limits of one entity.
@@ -24,10 +25,10 @@ type LimitChange struct {
 	Value  float64
 }
 
-// MaxQuotasPerCommand bounds the changes of one command.
+// MaxQuotasPerCommand limits the changes in one command.
 const MaxQuotasPerCommand = 10_000
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AlterQuotas) Kind() Kind { return KindAlterQuotas }
 
 func (c *AlterQuotas) encode(w *enc.Writer) {
@@ -87,7 +88,7 @@ func (c *AlterQuotas) decide(d *draft) any {
 	return result
 }
 
-// Names of limits (org.apache.kafka.server.config.QuotaConfig). Bytes and creations are those of a second.
+// Quota names (org.apache.kafka.server.config.QuotaConfig). Rates are per second.
 const (
 	ProducerByteRate   = "producer_byte_rate"
 	ConsumerByteRate   = "consumer_byte_rate"
@@ -97,20 +98,20 @@ const (
 	maxQuotaEntityName = image.MaxRuleBytes
 )
 
-// Check refuses what no quota can say (ClientQuotaControlManager).
+// Check rejects an invalid quota change (ClientQuotaControlManager).
 func (c *QuotaChange) Check() error {
 	e := &c.Entity
 	for _, n := range []image.QuotaName{e.User, e.ClientID, e.Address} {
 		if name, one := n.Name(); one && (name == "" || len(name) > maxQuotaEntityName) {
-			return refuse(ErrInvalidRequest, "a name has 1 to %d bytes, this one has %d", maxQuotaEntityName, len(name))
+			return refuse(ErrInvalidRequest, "an entity name must be 1 to %d bytes, got %d", maxQuotaEntityName, len(name))
 		}
 	}
 	of := e.Address != ""
 	switch {
 	case of && (e.User != "" || e.ClientID != ""):
-		return refuse(ErrInvalidRequest, "a quota is about an address, or about a user and a client id")
+		return refuse(ErrInvalidRequest, "a quota entity cannot combine an address with a user or client id")
 	case *e == (image.QuotaEntity{}):
-		return refuse(ErrInvalidRequest, "the quota is about nobody")
+		return refuse(ErrInvalidRequest, "the quota entity is empty")
 	}
 	for _, l := range c.Limits {
 		isConnections, known := l.Name == ConnectionRate, false
@@ -120,7 +121,7 @@ func (c *QuotaChange) Check() error {
 		}
 		switch {
 		case !known || isConnections != of:
-			return refuse(ErrInvalidRequest, "%s is no quota of%s", quoted(l.Name), e)
+			return refuse(ErrInvalidRequest, "%s is not a valid quota for%s", quoted(l.Name), e)
 		case !l.Remove && !(l.Value > 0 && l.Value <= math.MaxInt64):
 			return refuse(ErrInvalidRequest, "%s is %v, must be above 0", l.Name, l.Value)
 		}

@@ -8,15 +8,15 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// PlaceReplicas is an operator's explicit assignment of a shard to nodes, the preferred leader first. It pins the
-// shard. Without nodes it cancels the move in progress. The shard's leader changes the raft configuration, and
-// SettleReplicas says when that is done. Its result is nil.
+// PlaceReplicas is an operator's explicit assignment of a shard to nodes, with the preferred leader first. It pins the
+// shard. Without nodes it cancels the move in progress. The shard's leader changes the raft configuration, and reports
+// completion with SettleReplicas. Its result is nil.
 type PlaceReplicas struct {
 	Shard image.ShardID
 	Nodes []image.NodeID
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*PlaceReplicas) Kind() Kind { return KindPlaceReplicas }
 
 func (c *PlaceReplicas) encode(w *enc.Writer) {
@@ -29,12 +29,12 @@ func (c *PlaceReplicas) decode(r *enc.Reader) { c.Shard, c.Nodes = decodeShardID
 func (c *PlaceReplicas) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "there is no shard %d", c.Shard)
+		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	nodes := c.Nodes
 	if len(nodes) == 0 {
 		if s.Before == nil {
-			return refuse(ErrNothingMoves, "the replicas of shard %q are where they should be", s.Name)
+			return refuse(ErrNothingMoves, "shard %q has no reassignment in progress", s.Name)
 		}
 		nodes = s.Before
 	}
@@ -59,13 +59,13 @@ func (c *PlaceReplicas) decide(d *draft) any {
 // changed since, or if a new node no longer takes replicas. Its result is nil.
 type MoveReplicas struct {
 	Shard   image.ShardID
-	Version uint64 // of the shard when the move was planned
+	Version uint64 // the shard's version when the move was planned
 	Nodes   []image.NodeID
 	// Optional moves only improve the balance. They also require that the shard is not pinned and no shard is moving.
 	Optional bool
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*MoveReplicas) Kind() Kind { return KindMoveReplicas }
 
 func (c *MoveReplicas) encode(w *enc.Writer) {
@@ -82,7 +82,7 @@ func (c *MoveReplicas) decode(r *enc.Reader) {
 func (c *MoveReplicas) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "there is no shard %d", c.Shard)
+		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if s.Version != c.Version || c.Optional && s.Pinned {
 		return refuse(ErrStalePlan, "shard %q was reassigned after the move was planned", s.Name)
@@ -94,7 +94,7 @@ func (c *MoveReplicas) decide(d *draft) any {
 	}
 	for _, id := range c.Nodes {
 		if _, has := s.ReplicaOn(id); !has && !takesReplicas(d.img, id) {
-			return refuse(ErrStalePlan, "node %d no longer takes replicas", id)
+			return refuse(ErrStalePlan, "node %d no longer accepts replicas", id)
 		}
 	}
 	next, err := reassigned(d.img, s, c.Nodes)
@@ -108,7 +108,7 @@ func (c *MoveReplicas) decide(d *draft) any {
 // UnpinShards lets the balancer move all shards again. Its result is nil.
 type UnpinShards struct{}
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*UnpinShards) Kind() Kind { return KindUnpinShards }
 
 func (*UnpinShards) encode(*enc.Writer) {}
@@ -128,11 +128,11 @@ func (*UnpinShards) decide(d *draft) any {
 // reassigned validates the nodes and returns the shard with its replicas on them; s itself if nothing changes.
 func reassigned(img *image.Image, s *image.Shard, nodes []image.NodeID) (*image.Shard, error) {
 	if n := len(nodes); n != 1 && n != 3 && n != 5 {
-		return nil, refuse(ErrInvalidReplicas, "shard %q is to have %d replicas, a shard has 1, 3 or 5", s.Name, n)
+		return nil, refuse(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", s.Name, n)
 	}
 	for i, node := range nodes {
 		if slices.Contains(nodes[:i], node) {
-			return nil, refuse(ErrInvalidReplicas, "shard %q is to have two replicas on node %d", s.Name, node)
+			return nil, refuse(ErrInvalidReplicas, "shard %q: node %d is listed twice", s.Name, node)
 		}
 		// A node that is rejoining with a new disk is not registered, and must not block the move of another replica.
 		if _, stays := s.ReplicaOn(node); stays && Balances(img) && !img.Removed(node) {
@@ -150,7 +150,7 @@ func reassigned(img *image.Image, s *image.Shard, nodes []image.NodeID) (*image.
 		next.Retiring = slices.DeleteFunc(next.Retiring, func(r image.Replica) bool { return img.Removed(r.Node) })
 	}
 	if len(next.Retiring) > image.MaxReplicas {
-		return nil, refuse(ErrInvalidReplicas, "%d replicas of shard %q retire already; wait until they have", len(s.Retiring), s.Name)
+		return nil, refuse(ErrInvalidReplicas, "%d replicas of shard %q are already retiring; wait until they are removed", len(s.Retiring), s.Name)
 	}
 	return next, nil
 }
@@ -185,12 +185,13 @@ func moved(img *image.Image, s *image.Shard, nodes []image.NodeID) *image.Shard 
 		}
 	}
 	if slices.Equal(next.Before, nodes) {
-		next.Before = nil // called back
+		next.Before = nil // the move was cancelled
 	}
 	return &next
 }
 
-// lose returns a shard that does not count on what a node had of it: a replica there begins anew, under another id.
+// resetReplica returns a shard that no longer relies on a node's data: the node's replica restarts empty under a new
+// id.
 func lose(img *image.Image, s *image.Shard, node image.NodeID) *image.Shard {
 	next := *s
 	next.Replicas, next.Retiring = slices.Clone(s.Replicas), without(s.Retiring, node)
@@ -214,14 +215,14 @@ func without(replicas []image.Replica, node image.NodeID) (others []image.Replic
 	return others
 }
 
-// SettleReplicas is the word of a shard's leader that its raft configuration has reached a version of the desired replicas. Its
-// result is nil; an old version changes nothing.
+// SettleReplicas is a shard leader's report that its raft configuration matches a version of the desired replicas. Its
+// result is nil; a stale version has no effect.
 type SettleReplicas struct {
 	Shard   image.ShardID
 	Version uint64
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*SettleReplicas) Kind() Kind { return KindSettleReplicas }
 
 func (c *SettleReplicas) encode(w *enc.Writer) {
@@ -236,7 +237,7 @@ func (c *SettleReplicas) decode(r *enc.Reader) {
 func (c *SettleReplicas) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "there is no shard %d", c.Shard)
+		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if c.Version != s.Version || s.Settled == s.Version {
 		return nil
@@ -247,17 +248,17 @@ func (c *SettleReplicas) decide(d *draft) any {
 	return nil
 }
 
-// RenewReplica gives a replica another id, because it may have lost acknowledged entries, or because the shard's log no
-// longer accepts its id. It comes back as a new one, empty, or not at all if it retires. That is granted only while another node leads the shard, or the others might
-// need what this one still has.
-// Its result is nil, also if the replica has another id already.
+// RenewReplica gives a replica a new id, because it may have lost acknowledged entries or the shard's log no longer
+// accepts its id. The replica restarts empty, or is dropped if it is retiring. The command is accepted only while
+// another node leads the shard; otherwise the other replicas might need this one's data. Its result is nil, also if the
+// replica already has a new id.
 type RenewReplica struct {
 	Shard   image.ShardID
 	Node    image.NodeID
 	Replica uint64
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*RenewReplica) Kind() Kind { return KindRenewReplica }
 
 func (c *RenewReplica) encode(w *enc.Writer) {
@@ -273,13 +274,13 @@ func (c *RenewReplica) decode(r *enc.Reader) {
 func (c *RenewReplica) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "there is no shard %d", c.Shard)
+		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if r, kept := s.KeptOn(c.Node); !kept || r.ID != c.Replica {
 		return nil
 	}
 	if leader, ok := d.img.Node(s.Leader); !ok || leader.Fenced || s.Leader == c.Node {
-		return refuse(ErrNodeInUse, "shard %q is led by no other node: what its replica on node %d still has may be needed", s.Name, c.Node)
+		return refuse(ErrNodeInUse, "shard %q has no leader on another node, so the data of its replica on node %d may still be needed", s.Name, c.Node)
 	}
 	d.put(lose(d.img, s, c.Node))
 	return nil

@@ -10,18 +10,17 @@ import (
 	"time"
 )
 
-// Policy says how long a message waits that a group has failed to consume. The zero value leaves it to the delay levels.
+// Policy is the backoff before a failed message is redelivered to a group. The zero value uses the delay levels.
 type Policy struct {
-	// Customized holds the waits; that of the first failure is the third, and the last one counts for all later ones
-	// (class CustomizedRetryPolicy).
+	// Customized lists the backoffs. The first failure uses the third entry, and the last entry applies to all later
+	// failures (class CustomizedRetryPolicy).
 	Customized []time.Duration
-	// Initial, Max and Multiplier, if Initial is not 0, let the wait grow from failure to failure (class
-	// ExponentialRetryPolicy).
+	// If Initial is not 0, Initial, Max and Multiplier define an exponential backoff (class ExponentialRetryPolicy).
 	Initial, Max time.Duration
 	Multiplier   int64
 }
 
-// LevelPolicy is the text of the zero Policy.
+// LevelPolicy is the text form of the zero Policy.
 const LevelPolicy = "levels"
 
 const (
@@ -29,16 +28,16 @@ const (
 	exponentialPolicy = "exponential:"
 )
 
-// Bounds of a policy. MaxRetryWait is the longest delay that timers take by default.
+// Limits of a policy. MaxRetryWait is the default maximum delay of timers.
 const (
 	MaxRetryWaits = 64
 	MaxRetryWait  = 40 * 24 * time.Hour
 )
 
-var errRetryPolicy = errors.New(`it must be levels, customized: with waits in ms and commas between them, or exponential: with initial and longest wait in ms, and a multiplier`)
+var errRetryPolicy = errors.New(`must be levels, customized: with comma-separated delays in ms, or exponential: with the initial and maximum delay in ms and a multiplier`)
 
-// ParseRetryPolicy reads the config RetryPolicy: levels, customized:1000,5000,10000 or exponential:5000,7200000,2; the
-// times are ms. "" is levels.
+// ParseRetryPolicy parses the config RetryPolicy: levels, customized:1000,5000,10000 or exponential:5000,7200000,2.
+// Times are in ms. "" means levels.
 func ParseRetryPolicy(text string) (Policy, error) {
 	if text == "" || text == LevelPolicy {
 		return Policy{}, nil
@@ -69,14 +68,14 @@ func parseWaits(list string) (waits []time.Duration, err error) {
 	for item := range strings.SplitSeq(list, ",") {
 		ms, err := strconv.ParseInt(strings.TrimSpace(item), 10, 64)
 		if err != nil || ms < 0 || ms > int64(MaxRetryWait/time.Millisecond) || len(waits) == MaxRetryWaits {
-			return nil, fmt.Errorf("%w; there are at most %d waits, of at most %v", errRetryPolicy, MaxRetryWaits, MaxRetryWait)
+			return nil, fmt.Errorf("%w; at most %d delays of at most %v each are allowed", errRetryPolicy, MaxRetryWaits, MaxRetryWait)
 		}
 		waits = append(waits, time.Duration(ms)*time.Millisecond)
 	}
 	return waits, nil
 }
 
-// String is the policy as the config RetryPolicy.
+// String formats the policy as a value of the config RetryPolicy.
 func (p Policy) String() string {
 	switch {
 	case p.Initial > 0:
@@ -96,7 +95,7 @@ func (p Policy) Same(other Policy) bool {
 	return slices.Equal(p.Customized, other.Customized) && p.Initial == other.Initial && p.Max == other.Max && p.Multiplier == other.Multiplier
 }
 
-// Wait is how long a message waits that had failed so many times before; false leaves it to the delay levels.
+// Wait returns the backoff of a message with the given number of previous failures, or false if the delay levels apply.
 func (p Policy) Wait(failures int32) (time.Duration, bool) {
 	failures = max(failures, 0)
 	switch {
@@ -118,11 +117,11 @@ func checkRetryPolicy(value string, _ *configCheck) string {
 
 func anyValue(string, *configCheck) string { return "" }
 
-// between accepts whole numbers within bounds.
+// between accepts integers in a range.
 func between(low, high int64) func(string, *configCheck) string {
 	return func(value string, _ *configCheck) string {
 		if n, err := strconv.ParseInt(value, 10, 64); err != nil || n < low || n > high {
-			return fmt.Sprintf("it must be a whole number of %d to %d", low, high)
+			return fmt.Sprintf("must be an integer from %d to %d", low, high)
 		}
 		return ""
 	}

@@ -9,7 +9,7 @@ func TestRetryPolicies(t *testing.T) {
 	const s = time.Second
 	tests := []struct {
 		text  string
-		waits []time.Duration // after 0, 1, 2 failures; none: the levels
+		waits []time.Duration // after 0, 1 and 2 failures; empty: use the delay levels
 	}{
 		{"levels", nil},
 		{"", nil},

@@ -14,12 +14,12 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// TestScripts runs testdata/*.txt. A command's arguments are given on its line; commands about topics take one topic a
-// line of input: its name, then key=value pairs. Keys with a dot are configs. The output shows the records, as a dump
-// does, and what the command answered. Each command is also sent through its binary form and decided on there.
+// TestScripts runs testdata/*.txt. A command's arguments are on its line. Topic commands take one topic per input
+// line: its name, then key=value pairs. Keys with a dot are configs. The output shows the records in dump format, and
+// the command's result. Each command is also encoded, decoded and decided again.
 //
 //	bootstrap  id=NAME shards=N replicas=1,2,3 slots=N
-//	register   node=N inc=N prev=N dir=N [cluster=NAME] [rack=NAME] [role=N]   one listener a line: NAME PROTOCOL HOST PORT
+//	register   node=N inc=N prev=N dir=N [cluster=NAME] [rack=NAME] [role=N]   one listener per line: NAME PROTOCOL HOST PORT
 //	found      voters=N,N,N
 //	admit      node=N dir=N
 //	vote       node=N on=BOOL
@@ -29,22 +29,22 @@ import (
 //	slots      N=SHARD …
 //	create     by=kafka|rocketmq|broker [validate] [queues=DEFAULT] [max=BYTES]
 //	delete, grow [validate], alter [validate] [replace] [max=BYTES], alter-group, alter-settings [replace]
-//	alter-users                                            one credential a line: USER mechanism=N [iterations=N] [salt=BYTES] [remove] [signs]
-//	create-acls, delete-acls                               one a line: PERMISSION PRINCIPAL OPERATION TYPE:MATCH:NAME HOST, - for any in filters
+//	alter-users                                            one credential per line: USER mechanism=N [iterations=N] [salt=BYTES] [remove] [signs]
+//	create-acls, delete-acls                               one per line: PERMISSION PRINCIPAL OPERATION TYPE:MATCH:NAME HOST, - for any in filters
 //	producer-ids node=N inc=N
 //	move       shard=N version=N replicas=N,N,N [optional]
 //	drain      node=N [cancel] [factor=N]
 //	unpin
 //	raise      level=N
 //	image                                                  the whole image
-//	look       NAME …                                      what both protocols call a topic
+//	look       NAME …                                      a topic's name in each protocol
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, (&play{img: new(image.Image)}).run)
 	})
 }
 
-// play is one script under way.
+// scriptRun is the state of a running script.
 type play struct {
 	t   *testing.T
 	img *image.Image
@@ -67,7 +67,7 @@ func (s *play) run(t *testing.T, d *datadriven.TestData) string {
 	}
 }
 
-// decide runs a command and applies what it gives.
+// decide runs a command and applies its records.
 func (s *play) decide(cmd Command) string {
 	s.now += 1000
 	kind, version, data := EncodeCommand(cmd)
@@ -159,7 +159,7 @@ func outcomes(list []Outcome) string {
 	return b.String()
 }
 
-// refusal shows the sentence and the sentinel.
+// formatRejection prints the message and the sentinel.
 func refusal(err error) string {
 	cause := errors.Unwrap(err)
 	if cause == nil {
@@ -170,7 +170,7 @@ func refusal(err error) string {
 
 func short(id image.UUID) string { return strconv.Itoa(int(id[15])) }
 
-// number is an id made of one number.
+// number returns an id derived from n.
 func number(n int) image.UUID { return image.UUID{0: byte(n), 1: byte(n >> 8), 15: byte(n)} }
 
 func (s *play) look(d *datadriven.TestData) string {
@@ -301,7 +301,7 @@ func (s *play) command(d *datadriven.TestData) Command {
 	}
 }
 
-// filter reads a rule, or a filter of rules.
+// filter parses an ACL or an ACL filter.
 func (s *play) filter(line string) ACLFilter {
 	text := func(word string) *string {
 		if word == "-" {
@@ -414,8 +414,8 @@ func (l topicLine) num(s *play, key string, otherwise int) int {
 	return otherwise
 }
 
-// assignments are written assign=1,2/2,1 with the nodes of one partition after the other, or with its number before them:
-// assign=1:1,2/0:2,1.
+// assignments parses assign=1,2/2,1, which lists each partition's nodes in order, or assign=1:1,2/0:2,1 with explicit
+// partition numbers.
 func (l topicLine) assignments(s *play, first int) (list []Assignment) {
 	for _, w := range l.words {
 		text, ok := strings.CutPrefix(w, "assign=")
@@ -436,7 +436,7 @@ func (l topicLine) assignments(s *play, first int) (list []Assignment) {
 	return list
 }
 
-// configs are the words with a dot in their key; a value NULL is none.
+// configs returns the words whose key contains a dot. The value NULL means nil.
 func (l topicLine) configs() (configs []Config) {
 	for _, w := range l.words {
 		name, value, _ := strings.Cut(w, "=")
@@ -447,7 +447,7 @@ func (l topicLine) configs() (configs []Config) {
 	return configs
 }
 
-// ops are written name=value, name+=value, name-=value, name! (delete).
+// ops parses name=value, name+=value, name-=value and name! (delete).
 func (l topicLine) ops() (ops []ConfigOp) {
 	for _, w := range l.words {
 		if name, ok := strings.CutSuffix(w, "!"); ok {

@@ -9,14 +9,14 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// CreateShard adds a shard with the next free number. Its result is *CreateShardResult. Proposed again with the same UID
-// it answers the shard that is there.
+// CreateShard adds a shard with the next free id. Its result is *CreateShardResult. If the UID already exists, it
+// returns the existing shard.
 type CreateShard struct{ Shard NewShard }
 
-// CreateShardResult says which number the shard got.
+// CreateShardResult holds the shard's id.
 type CreateShardResult struct{ ID image.ShardID }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*CreateShard) Kind() Kind { return KindCreateShard }
 
 func (c *CreateShard) encode(w *enc.Writer) { c.Shard.encode(w) }
@@ -48,29 +48,29 @@ func (c *CreateShard) decide(d *draft) any {
 	return &CreateShardResult{ID: next}
 }
 
-// checkHolder says whether a node can have a replica of a shard.
+// checkHolder checks that a node can host a replica of a shard.
 func checkHolder(img *image.Image, s *image.Shard, node image.NodeID) error {
 	n, ok := img.Node(node)
 	if !ok {
-		return refuse(ErrUnknownNode, "shard %q is to have a replica on node %d, which is not registered", s.Name, node)
+		return refuse(ErrUnknownNode, "shard %q: node %d is not registered", s.Name, node)
 	}
 	if n.Role == image.ControllerRole {
-		return refuse(ErrInvalidReplicas, "shard %q is to have a replica on node %d, which is a controller alone (process.roles)", s.Name, node)
+		return refuse(ErrInvalidReplicas, "shard %q: node %d has process.roles=controller and cannot host replicas", s.Name, node)
 	}
 	return nil
 }
 
-// found makes the shard's first record.
+// record validates the shard and returns its first record.
 func (s *NewShard) found(id image.ShardID) (*image.Shard, error) {
 	name := s.Name
 	if name == "" {
 		name = fmt.Sprintf("broker-%d", id)
 	}
 	if !image.RocketMQLegal(name) {
-		return nil, refuse(ErrInvalidRequest, "shard name %q: 1 to %d letters, digits, \"_\" or \"-\" are wanted", name, image.MaxRocketMQName)
+		return nil, refuse(ErrInvalidRequest, "shard name %q: must be 1 to %d letters, digits, \"_\" or \"-\"", name, image.MaxRocketMQName)
 	}
 	if n := len(s.Replicas); n != 1 && n != 3 && n != 5 {
-		return nil, refuse(ErrInvalidReplicas, "shard %q is to have %d replicas, a shard has 1, 3 or 5", name, n)
+		return nil, refuse(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", name, n)
 	}
 	shard := &image.Shard{
 		ID: id, UID: s.UID, Name: name, Version: 1,
@@ -78,33 +78,33 @@ func (s *NewShard) found(id image.ShardID) (*image.Shard, error) {
 	}
 	for i, node := range s.Replicas {
 		if slices.Contains(s.Replicas[:i], node) {
-			return nil, refuse(ErrInvalidReplicas, "shard %q is to have two replicas on node %d", name, node)
+			return nil, refuse(ErrInvalidReplicas, "shard %q: node %d is listed twice", name, node)
 		}
 		shard.Replicas = append(shard.Replicas, image.Replica{Node: node, ID: uint64(i) + 1})
 	}
 	return shard, nil
 }
 
-// differ says whether a new shard can stand beside another.
+// checkDistinct rejects a new shard whose name or UID equals another's.
 func differ(shard, other *image.Shard) error {
 	if shard.Name == other.Name {
-		return refuse(ErrShardExists, "shard %d has the name %q already", other.ID, other.Name)
+		return refuse(ErrShardExists, "shard %d already has the name %q", other.ID, other.Name)
 	}
 	if shard.UID == other.UID {
-		return refuse(ErrShardExists, "shard %d has the uid %s already", other.ID, image.FormatUUID(other.UID))
+		return refuse(ErrShardExists, "shard %d already has the uid %s", other.ID, image.FormatUUID(other.UID))
 	}
 	return nil
 }
 
-// ReportLeader says who leads a shard, as its log has it. The newest term wins; what is known already changes nothing.
-// Its result is nil.
+// ReportLeader records a shard's raft leader. The highest term wins, and a repeated report has no effect. Its result is
+// nil.
 type ReportLeader struct {
 	Shard image.ShardID
 	Node  image.NodeID
 	Term  int64
 }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*ReportLeader) Kind() Kind { return KindReportLeader }
 
 func (c *ReportLeader) encode(w *enc.Writer) {
@@ -120,16 +120,16 @@ func (c *ReportLeader) decode(r *enc.Reader) {
 func (c *ReportLeader) decide(d *draft) any {
 	shard, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "there is no shard %d", c.Shard)
+		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if shard.Term == c.Term && shard.Leader == c.Node {
 		return nil
 	}
 	if _, ok := shard.KeptOn(c.Node); !ok {
-		return refuse(ErrInvalidRequest, "node %d is reported to lead shard %d, of which it has no replica", c.Node, c.Shard)
+		return refuse(ErrInvalidRequest, "node %d is reported as leader of shard %d, but has no replica of it", c.Node, c.Shard)
 	}
 	if c.Term <= shard.Term && shard.Leader != image.NoNode {
-		return refuse(ErrStaleTerm, "shard %d is led by node %d in term %d, node %d in term %d comes late",
+		return refuse(ErrStaleTerm, "shard %d is led by node %d in term %d; the report of node %d in term %d is stale",
 			c.Shard, shard.Leader, shard.Term, c.Node, c.Term)
 	}
 	next := *shard
@@ -138,10 +138,10 @@ func (c *ReportLeader) decide(d *draft) any {
 	return nil
 }
 
-// AssignSlots moves coordinator slots to shards. All or none are moved. Its result is nil.
+// AssignSlots atomically assigns coordinator slots to shards. Its result is nil.
 type AssignSlots struct{ Slots []image.Slot }
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AssignSlots) Kind() Kind { return KindAssignSlots }
 
 func (c *AssignSlots) encode(w *enc.Writer) {
@@ -162,10 +162,10 @@ func (c *AssignSlots) decide(d *draft) any {
 	var records []image.Record
 	for _, s := range c.Slots {
 		if int(s.Number) >= d.img.SlotCount() {
-			return refuse(ErrUnknownSlot, "there is no coordinator slot %d, the slots are 0 to %d", s.Number, d.img.SlotCount()-1)
+			return refuse(ErrUnknownSlot, "coordinator slot %d does not exist; the slots are 0 to %d", s.Number, d.img.SlotCount()-1)
 		}
 		if _, ok := d.img.Shard(s.Shard); !ok {
-			return refuse(ErrUnknownShard, "slot %d is to go to shard %d, which does not exist", s.Number, s.Shard)
+			return refuse(ErrUnknownShard, "slot %d is assigned to shard %d, which does not exist", s.Number, s.Shard)
 		}
 		if d.img.SlotShard(int(s.Number)) != s.Shard {
 			records = append(records, &s)

@@ -8,13 +8,13 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Metadata is a Proposer with its image, which has what was proposed.
+// Metadata is a Proposer whose image includes every completed proposal.
 type Metadata interface {
 	Proposer
 	Image() *image.Image
 }
 
-// EnsureTopic creates a topic unless it exists, and returns it. Several callers at once get the same topic.
+// EnsureTopic creates a topic unless it exists, and returns it. Concurrent callers get the same topic.
 func EnsureTopic(ctx context.Context, m Metadata, topic NewTopic, origin image.Origin) (*image.Topic, error) {
 	result, err := Propose(ctx, m, &CreateTopics{Topics: []NewTopic{topic}, Origin: origin})
 	if err != nil {
@@ -26,7 +26,7 @@ func EnsureTopic(ctx context.Context, m Metadata, topic NewTopic, origin image.O
 	return existing(m, topic.Name)
 }
 
-// GrowTopic gives a topic more queues, and returns it.
+// GrowTopic adds queues to a topic, and returns it.
 func GrowTopic(ctx context.Context, m Metadata, growth Growth) (*image.Topic, error) {
 	result, err := Propose(ctx, m, &GrowTopics{Topics: []Growth{growth}})
 	if err != nil {
@@ -55,7 +55,7 @@ func AlterTopic(ctx context.Context, p Proposer, change ConfigChange) error {
 	return result.Outcomes[0].Err
 }
 
-// AlterGroup changes what is set on a consumer group.
+// AlterGroup changes a consumer group's configs.
 func AlterGroup(ctx context.Context, p Proposer, change ConfigChange) error {
 	result, err := Propose(ctx, p, &AlterGroupConfigs{Groups: []ConfigChange{change}})
 	if err != nil {
@@ -64,7 +64,7 @@ func AlterGroup(ctx context.Context, p Proposer, change ConfigChange) error {
 	return result.Outcomes[0].Err
 }
 
-// DeleteTopic deletes a topic by its own name, on one of RocketMQ's brokers or, if that is "", everywhere.
+// DeleteTopic deletes a topic by name on one RocketMQ broker, or on all if broker is "".
 func DeleteTopic(ctx context.Context, p Proposer, name, broker string) error {
 	result, err := Propose(ctx, p, &DeleteTopics{Topics: []TopicRef{{Name: name}}, Broker: broker})
 	if err != nil {

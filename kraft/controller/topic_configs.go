@@ -9,24 +9,25 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Why values of Kafka's configs are refused.
+// Reasons for rejecting values of Kafka's configs.
 const (
-	noFlush      = "when a write is synced is a setting of the node (flush), the same for all topics of a shard"
-	noRemote     = "remote storage is not served"
-	noCompacting = "topics are compacted when all nodes of the cluster are upgraded"
-	removed      = "Kafka 4 has removed it"
+	noFlush      = "flushing is a node setting (flush) that applies to all topics of a shard"
+	noRemote     = "tiered storage is not supported"
+	noCompacting = "compaction requires all nodes to be upgraded"
+	removed      = "removed in Kafka 4"
 )
 
-// What is said of configs that are taken because tools send them (Streams, MirrorMaker), and have nothing to act on.
+// Description suffixes, mostly for configs that are accepted because tools send them (Streams, MirrorMaker) but have no
+// effect.
 const (
-	noFiles      = " Taken and kept, and nothing depends on it: a topic has no files of its own, its queues share their shard's log."
-	allThrottled = " Taken and kept, and nothing depends on it: follower.replication.throttled.rate holds for every replica that moves."
-	onlyChanged  = " What a producer has compressed in that codec already is stored as it came."
-	noTiers      = " It is about topics with remote storage and does nothing for others, in Kafka no less; remote storage is not served."
-	flushed      = " Taken and kept, and nothing depends on it: an append is synced before it is acknowledged, and with flush=async within 200 ms."
+	noFiles      = " Accepted and stored, but has no effect: a topic has no files of its own, because its queues share their shard's log."
+	allThrottled = " Accepted and stored, but has no effect: follower.replication.throttled.rate applies to every moving replica."
+	onlyChanged  = " Batches that the producer has already compressed with this codec are stored unchanged."
+	noTiers      = " As in Kafka, it affects only topics with tiered storage, which is not supported."
+	flushed      = " Accepted and stored, but has no effect: an append is flushed before it is acknowledged, or within 200 ms with flush=async."
 )
 
-// Configs of a topic that act on RocketMQ clients (class TopicConfig). Each may be set for one broker alone; see OnBroker.
+// Topic configs for RocketMQ clients (class TopicConfig). Each can be overridden per broker; see OnBroker.
 const (
 	Perm        = "rocketmq.perm"
 	Order       = "rocketmq.order"
@@ -34,150 +35,142 @@ const (
 	WriteQueues = "rocketmq.write.queues"
 )
 
-// TakesDeadLetters says whether groups may have their dead letters written to a topic; see DeadLetterTopic.
+// TakesDeadLetters controls whether groups can use a topic for their dead letters; see DeadLetterTopic.
 const TakesDeadLetters = "errors.deadletterqueue.group.enable"
 
-// topicConfigs holds every topic config of Kafka 4 (TopicConfig), and ours. Those that can't act take their default alone,
-// unless tools send them as a matter of course and nothing is promised that is not kept; their documentation says so.
+// topicConfigs holds every topic config of Kafka 4 (TopicConfig), and duolog's own. An unsupported config accepts only
+// its default, unless tools send it routinely and accepting it breaks no guarantee; its description then says so.
 var topicConfigs = newConfigTable([]ConfigDef{
 	{
 		Name: image.RetentionMs, Type: TypeLong, Default: "604800000", Synonym: "log.retention.ms", check: whole(64, -1),
-		Doc: "Records are no longer served so many milliseconds after they were stored; -1 keeps them for ever. Where Kafka producers gave " +
-			"them older times, they go by those, a segment at a time (segment.bytes, segment.ms).",
+		Doc: "Records expire this many milliseconds after they were stored; -1 retains them forever. If Kafka producers set older timestamps, records expire by those, one segment at a time (segment.bytes, segment.ms).",
 	}, {
 		Name: image.RetentionBytes, Type: TypeLong, Default: "-1", Synonym: "log.retention.bytes",
 		check: since(configsLevel, whole(64, math.MinInt64), whole(64, -1)),
-		Doc:   "The oldest records of a partition are no longer served when it holds more bytes than this; 0 keeps none, -1 or less is no limit.",
+		Doc:   "The oldest records of a partition expire when it holds more than this many bytes. 0 retains nothing, and -1 or less means no limit.",
 	}, {
 		Name: image.MaxMessageBytes, Type: TypeInt, Default: "1048588", Synonym: "message.max.bytes", check: checkMaxMessageBytes,
-		Doc: "The largest record batch, as it is stored, in bytes. It may be above the node's message.max.bytes, up to what the node can store: " +
-			"63 MiB, and less where it has less than 2 GiB of memory.",
+		Doc: "The maximum stored size of a record batch, in bytes. It can exceed the node's message.max.bytes, up to the node's capacity: 63 MiB, or less on nodes with under 2 GiB of memory.",
 	}, {
 		Name: image.TimestampType, Type: TypeString, Default: image.CreateTime, Synonym: "log.message.timestamp.type",
 		check: oneOf(image.CreateTime, image.LogAppendTime),
-		Doc:   "Whether a record's time is the producer's (CreateTime) or that of its append (LogAppendTime).",
+		Doc:   "Whether a record's timestamp is the producer's time (CreateTime) or the append time (LogAppendTime).",
 	}, {
 		Name: image.TimestampBeforeMaxMs, Type: TypeLong, Default: "9223372036854775807",
 		Synonym: "log.message.timestamp.before.max.ms", check: whole(64, 0),
-		Doc: "With CreateTime, how many milliseconds a record's time may lie before the broker's.",
+		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be earlier than the broker's clock.",
 	}, {
 		Name: image.TimestampAfterMaxMs, Type: TypeLong, Default: "3600000",
 		Synonym: "log.message.timestamp.after.max.ms", check: whole(64, 0),
-		Doc: "With CreateTime, how many milliseconds a record's time may lie after the broker's.",
+		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be later than the broker's clock.",
 	}, {
 		Name: image.MessageType, Type: TypeString, Default: image.NormalMessages,
 		check: since(prioritiesLevel, oneOf(append(messageTypes, image.UnspecifiedMessages, image.PriorityMessages)...),
 			since(configsLevel, oneOf(append(messageTypes, image.UnspecifiedMessages)...), oneOf(messageTypes...))),
-		Doc: "The kind of RocketMQ messages that the topic takes. Where a topic itself says NORMAL, headers of Kafka records are data and delay " +
-			"nothing. With PRIORITY, consumers that pop get higher priorities first.",
+		Doc: "The type of RocketMQ messages that the topic accepts. If the topic explicitly sets NORMAL, Kafka record headers are plain data and do not delay delivery. With PRIORITY, POP consumers receive higher priorities first.",
 	}, {
 		Name: image.Alias, Type: TypeString, optional: true, check: checkAlias,
-		Doc: "The name RocketMQ clients use for a topic whose own name they can't spell.",
+		Doc: "The name that RocketMQ clients use for a topic whose name is not legal in RocketMQ.",
 	}, {
 		Name: image.CleanupPolicy, Type: TypeList, Default: "delete", Synonym: "log.cleanup.policy",
 		check: since(configsLevel, checkCleanup, only("delete", noCompacting)),
-		Doc: "What becomes of old records: delete lets them go by retention.ms and retention.bytes, compact keeps the newest one of each key, " +
-			"compact,delete does both. Where it is empty, they stay.",
+		Doc:   "The cleanup policy for old records. delete removes them according to retention.ms and retention.bytes, compact keeps the latest record of each key, and compact,delete does both. An empty value keeps all records.",
 	}, {
 		Name: image.CompressionType, Type: TypeString, Default: image.ProducerCompression, Synonym: "compression.type",
 		check: oneOf(image.ProducerCompression, image.Uncompressed, "gzip", "snappy", "lz4", "zstd"),
-		Doc:   "How batches are stored: as the producer compressed them (producer), or recompressed with the codec that is named.",
+		Doc:   "The compression of stored batches: producer keeps the producer's compression, and any other value recompresses to that codec.",
 	}, {
 		Name: image.GzipLevel, Type: TypeInt, Default: "-1", check: checkGzipLevel,
-		Doc: "How hard gzip tries where compression.type=gzip changes a batch: 1 to 9, or -1 for its default." + onlyChanged,
+		Doc: "The compression level used when compression.type=gzip recompresses a batch: 1 to 9, or -1 for gzip's default." + onlyChanged,
 	}, {
 		Name: image.LZ4Level, Type: TypeInt, Default: "9", check: between(1, 17),
-		Doc: "How hard lz4 tries where compression.type=lz4 changes a batch: 9 is its fast way, all others, 1 to 17, try harder the " +
-			"higher they are." + onlyChanged,
+		Doc: "The compression level used when compression.type=lz4 recompresses a batch. 9 selects the fast mode; the other levels from 1 to 17 compress more as the level rises." + onlyChanged,
 	}, {
 		Name: image.ZstdLevel, Type: TypeInt, Default: "3", check: between(-131072, 22),
-		Doc: "How hard zstd tries where compression.type=zstd changes a batch: -131072 to 22, in four steps that begin at the lowest, 3, 6 " +
-			"and 10." + onlyChanged,
+		Doc: "The compression level used when compression.type=zstd recompresses a batch: -131072 to 22, mapped to four encoder levels that start at the minimum, 3, 6 and 10." + onlyChanged,
 	}, {
 		Name: "min.insync.replicas", Type: TypeInt, Default: "1", Synonym: "min.insync.replicas", check: checkMinInsync,
-		Doc: "An append is answered when a majority of the shard's replicas has it; this can't ask for more.",
+		Doc: "An append is acknowledged when a majority of the shard's replicas have it. This config cannot require more than a majority.",
 	}, {
 		Name: "unclean.leader.election.enable", Type: TypeBoolean, Default: "false", Synonym: "unclean.leader.election.enable",
-		check: since(configsLevel, truth, only("false", "a shard's leader is elected by a majority and has all that was acknowledged")),
-		Doc: "Whether a replica may lead that lacks acknowledged records. Taken and kept, and no topic needs it: a shard's leader is elected by a " +
-			"majority and has all that was acknowledged.",
+		check: since(configsLevel, truth, only("false", "a shard's leader is elected by a majority and has all acknowledged records")),
+		Doc:   "Whether a replica that lacks acknowledged records can become leader. Accepted and stored, but has no effect: a shard's leader is elected by a majority and has all acknowledged records.",
 	},
 	{
 		Name: Perm, perBroker: true, Type: TypeInt, Default: "6", check: oneOf("0", "2", "4", "6"),
-		Doc: "What RocketMQ clients may do with the topic: 4 read, 2 write, 6 both.",
+		Doc: "The permission of RocketMQ clients on the topic: 4 read, 2 write, 6 both.",
 	}, {
 		Name: Order, perBroker: true, Type: TypeBoolean, Default: "false", check: oneOf("true", "false"),
-		Doc: "Whether RocketMQ's tools call it an order topic.",
+		Doc: "Whether RocketMQ's tools show the topic as an ordered topic.",
 	}, {
 		Name: ReadQueues, perBroker: true, Type: TypeInt, Default: "-1", check: whole(32, -1),
-		Doc: "How many of the topic's queues on a broker RocketMQ consumers share; -1: all.",
+		Doc: "The number of the topic's queues per broker that RocketMQ consumers read from. -1 means all.",
 	}, {
 		Name: WriteQueues, perBroker: true, Type: TypeInt, Default: "-1", check: whole(32, -1),
-		Doc: "How many of the topic's queues on a broker RocketMQ producers choose from; -1: all.",
+		Doc: "The number of the topic's queues per broker that RocketMQ producers write to. -1 means all.",
 	}, {
 		Name: image.SegmentBytes, Type: TypeInt, Default: "1073741824", Synonym: "log.segment.bytes", check: whole(32, 14),
-		Doc: "How many bytes of a partition belong to one segment. The newest one is not compacted, and where retention.ms goes by the times that " +
-			"producers gave their records, those of one segment go together. Files are the shard's (log.segment.bytes).",
+		Doc: "The size in bytes of a partition's logical segment. The newest segment is not compacted, and when retention.ms uses producer timestamps, the records of a segment expire together. The files on disk belong to the shard (log.segment.bytes).",
 	}, {
 		Name: image.SegmentMs, Type: TypeLong, Default: "604800000", Synonym: "log.roll.ms", check: whole(64, 1),
-		Doc: "How many milliseconds the times of records of one segment may be apart (segment.bytes).",
+		Doc: "The maximum time span, in milliseconds, of the record timestamps in one logical segment (segment.bytes).",
 	}, {
 		Name: "segment.jitter.ms", Type: TypeLong, Default: "0", check: whole(64, 0),
-		Doc: "What is taken off segment.ms at random, at most." + noFiles,
+		Doc: "The maximum random jitter subtracted from segment.ms." + noFiles,
 	}, {
 		Name: "segment.index.bytes", Type: TypeInt, Default: "10485760", check: whole(32, 4),
 		Doc: "The size of a segment's index." + noFiles,
 	}, {
 		Name: "index.interval.bytes", Type: TypeInt, Default: "4096", check: whole(32, 0),
-		Doc: "How many bytes lie between two entries of the index; here every batch has one." + noFiles,
+		Doc: "The number of bytes between two index entries; duolog indexes every batch." + noFiles,
 	}, {
 		Name: "file.delete.delay.ms", Type: TypeLong, Default: "60000", check: whole(64, 0),
-		Doc: "How long a deleted file is kept." + noFiles,
+		Doc: "The delay before a file is deleted." + noFiles,
 	}, {
 		Name: "preallocate", Type: TypeBoolean, Default: "false", check: oneOf("true", "false"),
-		Doc: "Whether a segment takes its whole size at once; the commitlog's do." + noFiles,
+		Doc: "Whether segment files are preallocated; commitlog segments always are." + noFiles,
 	}, {
 		Name: "leader.replication.throttled.replicas", Type: TypeList, check: checkThrottled,
-		Doc: "Which replicas are sent slowly while partitions move." + allThrottled,
+		Doc: "The replicas that are throttled on the leader during a reassignment." + allThrottled,
 	}, {
 		Name: "follower.replication.throttled.replicas", Type: TypeList, check: checkThrottled,
-		Doc: "Which replicas are copied slowly while partitions move." + allThrottled,
+		Doc: "The replicas that are throttled on the follower during a reassignment." + allThrottled,
 	}, {
 		Name: image.DeleteRetentionMs, Type: TypeLong, Default: "86400000", Synonym: "log.cleaner.delete.retention.ms", check: whole(64, 0),
-		Doc: "How many milliseconds a record that deletes a key of a compacted topic stays after it was first compacted.",
+		Doc: "How many milliseconds a tombstone in a compacted topic is retained after its first compaction.",
 	}, {
 		Name: image.DirtyRatio, Type: TypeDouble, Default: "0.5", Synonym: "log.cleaner.min.cleanable.ratio", check: ratio,
-		Doc: "A partition of a compacted topic is compacted when this part of its bytes never was.",
+		Doc: "The fraction of uncompacted bytes at which a partition of a compacted topic is compacted.",
 	}, {
 		Name: image.MinCompactionLagMs, Type: TypeLong, Default: "0", Synonym: "log.cleaner.min.compaction.lag.ms", check: whole(64, 0),
-		Doc: "How many milliseconds a record of a compacted topic stays as it was written.",
+		Doc: "The minimum time, in milliseconds, before a record of a compacted topic can be compacted.",
 	}, {
 		Name: image.MaxCompactionLagMs, Type: TypeLong, Default: "9223372036854775807", Synonym: "log.cleaner.max.compaction.lag.ms", check: whole(64, 1),
-		Doc: "A partition of a compacted topic is compacted in any case when a record that never was is so many milliseconds old.",
+		Doc: "A partition of a compacted topic is compacted, regardless of its dirty ratio, when it has an uncompacted record this many milliseconds old.",
 	},
-	idle("flush.messages", TypeLong, "9223372036854775807", whole(64, 1), noFlush, "After how many messages they are synced."+flushed),
-	idle("flush.ms", TypeLong, "9223372036854775807", whole(64, 0), noFlush, "After how many milliseconds messages are synced."+flushed),
+	idle("flush.messages", TypeLong, "9223372036854775807", whole(64, 1), noFlush, "The number of messages after which the log is flushed."+flushed),
+	idle("flush.ms", TypeLong, "9223372036854775807", whole(64, 0), noFlush, "The time in milliseconds after which the log is flushed."+flushed),
 	fixed("remote.storage.enable", TypeBoolean, "false", noRemote),
-	idle("local.retention.ms", TypeLong, "-2", whole(64, -2), noRemote, "How long the node itself keeps records."+noTiers),
-	idle("local.retention.bytes", TypeLong, "-2", whole(64, -2), noRemote, "How many bytes the node itself keeps."+noTiers),
-	idle("remote.log.copy.disable", TypeBoolean, "false", truth, noRemote, "Whether no more is copied to remote storage."+noTiers),
-	idle("remote.log.delete.on.disable", TypeBoolean, "false", truth, noRemote, "Whether remote storage is emptied when the topic leaves it."+noTiers),
-	idle("remote.copy.lag.ms", TypeLong, "0", whole(64, -1), noRemote, "How old records are when they are copied to remote storage."+noTiers),
-	idle("remote.copy.lag.bytes", TypeLong, "-1", whole(64, -1), noRemote, "How many bytes may not be copied to remote storage yet."+noTiers),
+	idle("local.retention.ms", TypeLong, "-2", whole(64, -2), noRemote, "How long records are retained on local disk."+noTiers),
+	idle("local.retention.bytes", TypeLong, "-2", whole(64, -2), noRemote, "How many bytes are retained on local disk."+noTiers),
+	idle("remote.log.copy.disable", TypeBoolean, "false", truth, noRemote, "Whether copying to remote storage is disabled."+noTiers),
+	idle("remote.log.delete.on.disable", TypeBoolean, "false", truth, noRemote, "Whether remote data is deleted when tiered storage is disabled for the topic."+noTiers),
+	idle("remote.copy.lag.ms", TypeLong, "0", whole(64, -1), noRemote, "The age at which records are copied to remote storage."+noTiers),
+	idle("remote.copy.lag.bytes", TypeLong, "-1", whole(64, -1), noRemote, "How many bytes can remain uncopied to remote storage."+noTiers),
 	{
-		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false", check: since(leasesLevel, truth, only("false", "not all nodes of the cluster know share groups yet")),
-		Doc: "Whether groups may have their dead letters written to the topic (" + DeadLetterTopic + ").",
+		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false", check: since(leasesLevel, truth, only("false", "share groups require all nodes to be upgraded")),
+		Doc: "Whether groups can use the topic as their dead-letter topic (" + DeadLetterTopic + ").",
 	},
 }, map[string]string{
 	"message.format.version":              removed,
 	"message.downconversion.enable":       removed,
-	"internal.segment.bytes":              "it is for Kafka's own tests; a topic has no segments of its own",
+	"internal.segment.bytes":              "used only by Kafka's own tests; a topic has no segment files of its own",
 	"message.timestamp.difference.max.ms": removed + "; use " + image.TimestampBeforeMaxMs + " and " + image.TimestampAfterMaxMs,
 }).short()
 
 var messageTypes = []string{image.NormalMessages, image.FIFOMessages, image.DelayMessages, image.TransactionMessages, image.MixedMessages}
 
-// checkCleanup takes a list of what is done with old records, in any order. With an empty one they stay.
+// checkCleanup accepts a list of cleanup policies in any order. An empty list keeps all records.
 func checkCleanup(value string, c *configCheck) string {
 	if value == "" {
 		return ""
@@ -187,9 +180,9 @@ func checkCleanup(value string, c *configCheck) string {
 		policy = strings.TrimSpace(policy)
 		switch {
 		case policy != image.DeletePolicy && policy != image.CompactPolicy:
-			return "it must be delete, compact, both, or empty"
+			return "must be delete, compact, both, or empty"
 		case seen[policy]:
-			return policy + " stands twice in it"
+			return policy + " is listed twice"
 		case policy == image.CompactPolicy && c.img.FeatureLevel() < compactionLevel:
 			return noCompacting
 		}
@@ -198,7 +191,7 @@ func checkCleanup(value string, c *configCheck) string {
 	return ""
 }
 
-// lags refuses two bounds of compaction that can't both hold, if one of them is new.
+// compactionLags rejects a minimum compaction lag above the maximum, if either has changed.
 func (c *configCheck) lags(before, configs map[string]string) error {
 	shortest, longest := configs[image.MinCompactionLagMs], configs[image.MaxCompactionLagMs]
 	if c.img.FeatureLevel() < configsLevel || shortest == before[image.MinCompactionLagMs] && longest == before[image.MaxCompactionLagMs] {
@@ -209,16 +202,16 @@ func (c *configCheck) lags(before, configs map[string]string) error {
 	if noLeast != nil || noMost != nil || least <= most {
 		return nil
 	}
-	return c.refuse(image.MinCompactionLagMs+"="+shortest, fmt.Sprintf("it can't be more than %s, which is %s", image.MaxCompactionLagMs, longest))
+	return c.refuse(image.MinCompactionLagMs+"="+shortest, fmt.Sprintf("cannot exceed %s, which is %s", image.MaxCompactionLagMs, longest))
 }
 
-// idle is a config of Kafka's that has nothing to act on and promises nothing that is not kept. Before configsLevel only its default was
-// taken, because of why.
+// noEffectConfig is a Kafka config that has no effect and breaks no guarantee. Below configsLevel only its default is
+// accepted, for the reason why.
 func idle(name string, kind ConfigType, value string, check func(string, *configCheck) string, why, doc string) ConfigDef {
 	return ConfigDef{Name: name, Type: kind, Default: value, check: since(configsLevel, check, only(value, why)), Doc: doc}
 }
 
-// fixed is a config of Kafka's that can't act. Its default is taken, because tools copy whole sets of configs.
+// fixedConfig is an unsupported Kafka config. Its default is accepted, because tools copy whole sets of configs.
 func fixed(name string, kind ConfigType, value, why string) ConfigDef {
 	said := value
 	if said == "" {
@@ -227,10 +220,10 @@ func fixed(name string, kind ConfigType, value, why string) ConfigDef {
 	return ConfigDef{Name: name, Type: kind, Default: value, check: only(value, why), Doc: "Always " + said + ": " + why + "."}
 }
 
-// checkThrottled takes what Kafka does: * or a list of partition:node.
+// checkThrottled accepts Kafka's syntax: * or a list of partition:node.
 func checkThrottled(value string, c *configCheck) string {
 	if value != "" && c.img.FeatureLevel() < movesLevel {
-		return "not all nodes of the cluster know it yet"
+		return "not supported until all nodes are upgraded"
 	}
 	if value == "" || value == "*" {
 		return ""
@@ -239,7 +232,7 @@ func checkThrottled(value string, c *configCheck) string {
 		partition, node, _ := strings.Cut(strings.TrimSpace(item), ":")
 		_, wrong := strconv.ParseUint(partition, 10, 31)
 		if _, also := strconv.ParseUint(node, 10, 31); wrong != nil || also != nil {
-			return "* or a list of partition:node is wanted"
+			return "must be * or a list of partition:node"
 		}
 	}
 	return ""
@@ -251,7 +244,7 @@ func checkMaxMessageBytes(value string, c *configCheck) string {
 	}
 	n, _ := strconv.ParseInt(value, 10, 32)
 	if limit := c.defaults.MaxMessageBytes; limit > 0 && n > int64(limit) {
-		return fmt.Sprintf("the node takes batches of at most %d bytes", limit)
+		return fmt.Sprintf("the node accepts batches of at most %d bytes", limit)
 	}
 	return ""
 }
@@ -260,10 +253,10 @@ func checkGzipLevel(value string, c *configCheck) string {
 	if value == "-1" || between(1, 9)(value, c) == "" {
 		return ""
 	}
-	return "it must be -1 or lie in 1..9"
+	return "must be -1 or in 1..9"
 }
 
-// checkMinInsync accepts what a majority gives in any case.
+// checkMinInsync accepts the values that a majority always satisfies.
 func checkMinInsync(value string, c *configCheck) string {
 	if wrong := whole(32, 1)(value, c); wrong != "" {
 		return wrong
@@ -271,22 +264,22 @@ func checkMinInsync(value string, c *configCheck) string {
 	n, _ := strconv.Atoi(value)
 	for s := range c.img.Shards() {
 		if majority := len(s.Replicas)/2 + 1; n > majority {
-			return fmt.Sprintf("an append is answered when %d of a shard's %d replicas have it, more can't be asked for",
+			return fmt.Sprintf("an append is acknowledged when %d of a shard's %d replicas have it; a higher value is not supported",
 				majority, len(s.Replicas))
 		}
 	}
 	return ""
 }
 
-// checkAlias judges an alias in itself; whether it is free is seen when the topic gets it.
+// checkAlias validates an alias's syntax. Conflicts are checked when it is assigned.
 func checkAlias(value string, c *configCheck) string {
 	switch {
 	case image.RocketMQLegal(c.topic):
-		return "RocketMQ clients can spell the topic's own name"
+		return "the topic's name is already legal in RocketMQ, so it needs no alias"
 	case !image.RocketMQLegal(value) || !image.KafkaLegal(value):
-		return `an alias has 1 to 127 letters, digits, "_" or "-"`
+		return `an alias must be 1 to 127 letters, digits, "_" or "-"`
 	case Reserved(value):
-		return "the broker keeps this name for itself"
+		return "the name is reserved for internal use"
 	}
 	return ""
 }

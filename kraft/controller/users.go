@@ -10,16 +10,16 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// AlterUsers sets and removes credentials of users, each for itself. A user comes with the first credential and goes with the last. Its
-// result is *AlterConfigsResult, with an outcome for each change.
+// AlterUsers sets and removes user credentials, each independently. A user is created with the first credential and
+// deleted with the last. Its result is *AlterConfigsResult, with one outcome per change.
 type AlterUsers struct {
 	Changes []CredentialChange
-	// Passwords are kept for those of the users whose changes were taken. Any other change of a user forgets the password that was kept: it would
-	// still let in whoever has the old one.
+	// Passwords are stored for the users whose changes were accepted. Any other change to a user discards the stored
+	// password, because the old password would otherwise remain valid.
 	Passwords []KeptPassword
 }
 
-// KeptPassword is a user's password, encrypted by a key that the metadata does not have.
+// EncryptedPassword is a user's password, encrypted with a key that is not in the metadata.
 type KeptPassword struct {
 	User     string
 	Password scram.Secret
@@ -32,10 +32,10 @@ type CredentialChange struct {
 	Credential scram.Credential
 }
 
-// MaxUsersPerCommand bounds the changes of one command.
+// MaxUsersPerCommand limits the changes in one command.
 const MaxUsersPerCommand = 10_000
 
-// Kind is the command's number.
+// Kind implements Command.
 func (*AlterUsers) Kind() Kind { return KindAlterUsers }
 
 func (c *AlterUsers) version() uint8 {
@@ -104,7 +104,7 @@ func (c *AlterUsers) decide(d *draft) any {
 	return result
 }
 
-// plan makes the record of the changed user, or its removal.
+// plan returns the changed user's record, or its removal.
 func (c *CredentialChange) plan(img *image.Image) (image.Record, error) {
 	if err := c.check(); err != nil {
 		return nil, err
@@ -131,22 +131,22 @@ func (c *CredentialChange) plan(img *image.Image) (image.Record, error) {
 	return next, nil
 }
 
-// check refuses what no user can have.
+// check validates the user name and the credential.
 func (c *CredentialChange) check() error {
 	secrets := &c.Credential
 	switch {
 	case c.User == "" || len(c.User) > image.MaxNameBytes:
-		return refuse(ErrInvalidCredential, "the name of a user has 1 to %d bytes, this one has %d", image.MaxNameBytes, len(c.User))
+		return refuse(ErrInvalidCredential, "user name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(c.User))
 	case secrets.Mechanism.Hash() == nil:
-		return refuse(ErrUnknownMechanism, "%v is unknown, there are %v and %v", secrets.Mechanism, scram.SHA256, scram.SHA512)
+		return refuse(ErrUnknownMechanism, "unknown mechanism %v; supported mechanisms are %v and %v", secrets.Mechanism, scram.SHA256, scram.SHA512)
 	case c.Remove:
 		return nil
 	case secrets.Iterations < scram.MinIterations || secrets.Iterations > scram.MaxIterations:
 		return refuse(ErrInvalidCredential, "%d iterations, must be from %d to %d", secrets.Iterations, scram.MinIterations, scram.MaxIterations)
 	case len(secrets.Salt) > image.MaxSaltBytes:
-		return refuse(ErrInvalidCredential, "a salt of %d bytes, the limit is %d", len(secrets.Salt), image.MaxSaltBytes)
+		return refuse(ErrInvalidCredential, "the salt has %d bytes, the limit is %d", len(secrets.Salt), image.MaxSaltBytes)
 	case len(secrets.StoredKey) != secrets.Mechanism.KeyBytes() || len(secrets.ServerKey) != secrets.Mechanism.KeyBytes():
-		return refuse(ErrInvalidCredential, "the keys of %v have %d bytes", secrets.Mechanism, secrets.Mechanism.KeyBytes())
+		return refuse(ErrInvalidCredential, "%v keys must be %d bytes", secrets.Mechanism, secrets.Mechanism.KeyBytes())
 	}
 	return nil
 }

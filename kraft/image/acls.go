@@ -12,21 +12,21 @@ import (
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )
 
-// Rules about who may do what, which Kafka calls ACLs. Their numbers are Kafka's, on the wire and in records.
+// ACLs. The numeric values are Kafka's, both on the wire and in records.
 
-// Operation is something that can be done with a resource (org.apache.kafka.common.acl.AclOperation).
+// Operation is an operation on a resource (org.apache.kafka.common.acl.AclOperation).
 type Operation uint8
 
 // The operations.
 const (
-	AnyOperation    Operation = 1 // in filters alone
+	AnyOperation    Operation = 1 // only in filters
 	All             Operation = 2
 	Read            Operation = 3
 	Write           Operation = 4
 	Create          Operation = 5
 	Delete          Operation = 6
 	Alter           Operation = 7
-	DescribeOp      Operation = 8 // Describe is a function
+	DescribeOp      Operation = 8 // the name Describe is taken by a function
 	ClusterAction   Operation = 9
 	DescribeConfigs Operation = 10
 	AlterConfigs    Operation = 11
@@ -36,12 +36,12 @@ const (
 	TwoPhaseCommit  Operation = 15
 )
 
-// ResourceType is a kind of things that rules are about (org.apache.kafka.common.resource.ResourceType).
+// ResourceType is the type of resource that an ACL applies to (org.apache.kafka.common.resource.ResourceType).
 type ResourceType uint8
 
-// The kinds of resources.
+// The resource types.
 const (
-	AnyResource             ResourceType = 1 // in filters alone
+	AnyResource             ResourceType = 1 // only in filters
 	TopicResource           ResourceType = 2
 	GroupResource           ResourceType = 3
 	ClusterResource         ResourceType = 4
@@ -50,35 +50,35 @@ const (
 	UserResource            ResourceType = 7
 )
 
-// PatternType says how a rule's name is meant (org.apache.kafka.common.resource.PatternType).
+// PatternType defines how an ACL's resource name is matched (org.apache.kafka.common.resource.PatternType).
 type PatternType uint8
 
-// The types of patterns. A literal * means every name.
+// The pattern types. A literal * matches every name.
 const (
-	AnyPattern   PatternType = 1 // in filters alone, as is MatchPattern
-	MatchPattern PatternType = 2 // whatever is about the resource of that name
+	AnyPattern   PatternType = 1 // only in filters, like MatchPattern
+	MatchPattern PatternType = 2 // any pattern that matches the named resource
 	Literal      PatternType = 3
 	Prefixed     PatternType = 4
 )
 
-// Permission is what a rule says (org.apache.kafka.common.acl.AclPermissionType).
+// Permission is whether an ACL allows or denies (org.apache.kafka.common.acl.AclPermissionType).
 type Permission uint8
 
 // The permissions.
 const (
-	AnyPermission Permission = 1 // in filters alone
+	AnyPermission Permission = 1 // only in filters
 	Deny          Permission = 2
 	Allow         Permission = 3
 )
 
-// What stands for all names, hosts and users, and the name of the one resource of its kind.
+// The wildcards for names, hosts and users, and the name of the cluster resource.
 const (
 	Wildcard     = "*"
 	AnyPrincipal = "User:*"
 	ClusterName  = "kafka-cluster"
 )
 
-// Names by number, as Kafka's tools write them.
+// Names by number, as Kafka's tools print them.
 var (
 	operationNames = []string{"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction", "DescribeConfigs",
 		"AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit"}
@@ -99,7 +99,7 @@ func (t ResourceType) String() string { return named(resourceNames, t) }
 func (t PatternType) String() string  { return named(patternNames, t) }
 func (p Permission) String() string   { return named(permissionNames, p) }
 
-// ParseOperation reads an operation's name, whatever the case; false if there is none of this name, or if it is for filters.
+// ParseOperation parses an operation's name, ignoring case. It returns false for unknown names and filter-only values.
 func ParseOperation(name string) (Operation, bool) {
 	for n := int(All); n < len(operationNames); n++ {
 		if strings.EqualFold(name, operationNames[n]) {
@@ -109,7 +109,7 @@ func ParseOperation(name string) (Operation, bool) {
 	return 0, false
 }
 
-// ParseResourceType does so for the kind of a resource.
+// ParseResourceType is like ParseOperation for a resource type.
 func ParseResourceType(name string) (ResourceType, bool) {
 	for n := int(TopicResource); n < len(resourceNames); n++ {
 		if strings.EqualFold(name, resourceNames[n]) {
@@ -119,69 +119,69 @@ func ParseResourceType(name string) (ResourceType, bool) {
 	return 0, false
 }
 
-// Pattern says which resources a rule is about.
+// Pattern selects the resources that a rule applies to.
 type Pattern struct {
 	Type  ResourceType
 	Match PatternType
 	Name  string
 }
 
-// Rule lets a principal do something from a host, or keeps it from that.
+// Rule allows or denies an operation to a principal from a host.
 type Rule struct {
-	Principal  string // User:alice, or User:* for everybody
+	Principal  string // User:alice, or User:* for all users
 	Host       string // an address, or *
 	Operation  Operation
 	Permission Permission
 }
 
-// ACL is a rule about a pattern.
+// ACL is a rule with its resource pattern.
 type ACL struct {
 	Pattern
 	Rule
 }
 
-// String writes an ACL for people.
+// String formats an ACL for display.
 func (a ACL) String() string {
 	return fmt.Sprintf("%v %s %v on %v %q (%v) from %s", a.Permission, a.Principal, a.Operation, a.Type, a.Name, a.Match, a.Host)
 }
 
-// Rules are all rules about one pattern, in the order of Compare.
+// Rules holds all rules of one pattern, sorted by Compare.
 type Rules struct {
 	Pattern
 	Rules []Rule
 }
 
-// Compare orders rules: those that deny come first.
+// Compare orders rules, with deny rules first.
 func (r Rule) Compare(s Rule) int {
 	return cmp.Or(cmp.Compare(r.Permission, s.Permission), strings.Compare(r.Principal, s.Principal), cmp.Compare(r.Operation, s.Operation),
 		strings.Compare(r.Host, s.Host))
 }
 
-// Bounds of rules.
+// Limits of rules.
 const (
-	MaxRules     = 10_000 // about one pattern
+	MaxRules     = 10_000 // per pattern
 	MaxRuleBytes = 1024   // of a principal or a host
 )
 
-// RemoveRules removes all rules about a pattern.
+// RemoveRules removes all rules of a pattern.
 func RemoveRules(p Pattern) Removal { return Removal{KindRules, string(p.key())} }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Rules) Kind() Kind { return KindRules }
 
-// key begins with numbers of one byte, so that the rules about one kind of resources, and of one kind of patterns, lie together.
+// key starts with the resource type and pattern type, one byte each, so that rules of the same types are adjacent.
 func (p Pattern) key() []byte { return append([]byte{byte(p.Type), byte(p.Match)}, p.Name...) }
 
-// Rules finds the rules about a pattern.
+// Rules returns the rules of a pattern.
 func (i *Image) Rules(p Pattern) (*Rules, bool) { return i.rules.Get(ordered.String(p.key())) }
 
 // AllRules yields all rules, by pattern.
 func (i *Image) AllRules() iter.Seq[*Rules] { return i.rules.Values() }
 
-// SharesRules says that no rule has changed between two images. It may be false although none has.
+// SharesRules reports whether two images have identical rules. It can return false even if they do.
 func (i *Image) SharesRules(other *Image) bool { return i.rules == other.rules }
 
-// RulesAbout yields all rules that are about a resource: by its name, by every beginning of it, and by *.
+// MatchingRules yields all rule sets that match a resource: by its name, by each prefix of it, and by *.
 func (i *Image) RulesAbout(t ResourceType, name string) iter.Seq[*Rules] {
 	return func(yield func(*Rules) bool) {
 		if r, ok := i.Rules(Pattern{t, Literal, name}); ok && !yield(r) {
@@ -190,7 +190,8 @@ func (i *Image) RulesAbout(t ResourceType, name string) iter.Seq[*Rules] {
 		if r, ok := i.Rules(Pattern{t, Literal, Wildcard}); ok && name != Wildcard && !yield(r) {
 			return
 		}
-		// Prefixes of the name sort before it. The last key up to it is one of them, or shares less with it than any other prefix has.
+		// Prefixes of the name sort before it. The greatest key up to the name is either a prefix, or its common part
+		// with the name bounds the length of all remaining prefixes.
 		for rest := name; rest != ""; {
 			_, r, ok := i.rules.Floor(ordered.String(Pattern{t, Prefixed, rest}.key()))
 			if !ok || r.Type != t || r.Match != Prefixed {
@@ -239,14 +240,14 @@ func decodeRules(key []byte, r *enc.Reader) *Rules {
 	return rules
 }
 
-// HostRange is the addresses that a rule's host stands for: one, or a range such as 10.0.0.0/24. False says that it is neither.
+// HostRange parses a rule's host: an address, or a CIDR range such as 10.0.0.0/24. It returns false for anything else.
 func HostRange(host string) (netip.Prefix, bool) {
 	if !strings.Contains(host, "/") {
 		one, err := netip.ParseAddr(host)
 		return netip.PrefixFrom(one.Unmap(), one.Unmap().BitLen()), err == nil && one.Zone() == ""
 	}
 	many, err := netip.ParsePrefix(host)
-	const mappedBits = 96 // before the IPv4 address in ::ffff:10.0.0.0
+	const mappedBits = 96 // bits before the IPv4 address in ::ffff:10.0.0.0
 	if err == nil && many.Addr().Is4In6() && many.Bits() >= mappedBits {
 		many = netip.PrefixFrom(many.Addr().Unmap(), many.Bits()-mappedBits)
 	}

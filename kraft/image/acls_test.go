@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestRulesAbout compares the way through the sorted patterns with a look at all of them.
+// The lookup in the sorted patterns is compared with a linear scan.
 func TestRulesAbout(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	name := func() string {

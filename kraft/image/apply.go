@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )
 
-// Apply returns the image with the records applied in order; i itself stays as it is. The cost of a record is that of
-// encoding the object before and after, and of copying the paths that lead to it.
+// Apply returns a new image with the records applied in order; i is unchanged. Each record costs one encoding of the
+// old and the new object, and a copy of the paths that lead to it.
 func (i *Image) Apply(records ...Record) (*Image, error) {
 	if len(records) == 0 {
 		return i, nil
@@ -25,7 +25,7 @@ func (i *Image) Apply(records ...Record) (*Image, error) {
 	return &next, nil
 }
 
-// put changes i, which nobody else sees yet.
+// put modifies i, which must not be published yet.
 func (i *Image) put(r Record) error {
 	key := RecordKey(r)
 	if old := i.find(r.Kind(), key[1:]); old != nil {
@@ -85,7 +85,7 @@ func (i *Image) remove(r Removal) error {
 	case KindQuota:
 		i.quotas = i.quotas.Delete(ordered.String(r.name))
 	default:
-		return fmt.Errorf("%w: a %v is never removed", ErrBadRecord, r.kind)
+		return fmt.Errorf("%w: a %v cannot be removed", ErrBadRecord, r.kind)
 	}
 	return nil
 }
@@ -95,16 +95,16 @@ func (i *Image) putCluster(c *Cluster) error {
 		i.slots = slices.Repeat([]ShardID{NoShard}, int(c.Slots))
 	}
 	if len(i.slots) != int(c.Slots) {
-		return fmt.Errorf("%w: the number of coordinator slots goes from %d to %d", ErrBadRecord, len(i.slots), c.Slots)
+		return fmt.Errorf("%w: the number of coordinator slots changes from %d to %d", ErrBadRecord, len(i.slots), c.Slots)
 	}
 	i.cluster = c
 	return nil
 }
 
-// putSlot assigns a slot. There is no record for a slot that has no shard, so none is ever taken away.
+// putSlot assigns a slot. An unassigned slot has no record, so slots are never removed.
 func (i *Image) putSlot(s *Slot) error {
 	if int(s.Number) >= len(i.slots) || s.Shard < 0 {
-		return fmt.Errorf("%w: slot %d of %d goes to shard %d", ErrBadRecord, s.Number, len(i.slots), s.Shard)
+		return fmt.Errorf("%w: slot %d of %d is assigned to shard %d", ErrBadRecord, s.Number, len(i.slots), s.Shard)
 	}
 	i.slots = slices.Clone(i.slots)
 	i.slots[s.Number] = s.Shard
@@ -121,7 +121,7 @@ func (i *Image) putTopic(t *Topic) {
 	i.settle(t, 1)
 }
 
-// settle counts the queues of a topic that comes, or goes.
+// countQueues updates the queue counts for an added or removed topic.
 func (i *Image) settle(t *Topic, by int) {
 	i.queues += by * len(t.Queues)
 	for shard, numbers := range t.onShard {
@@ -143,7 +143,7 @@ func (i *Image) dropTopic(name string) {
 	i.settle(t, -1)
 }
 
-// count takes a record into the hash and the number of records, or out of them.
+// count adds a record to the hash and the record count, or removes it.
 func (i *Image) count(key []byte, r Record, by int) {
 	i.records += by
 	i.hash += uint64(by) * recordHash(key, encodeValue(r))
@@ -220,7 +220,7 @@ func (i *Image) find(kind Kind, name []byte) Record {
 	return nil
 }
 
-// Records yields every live record, in the order of their keys: applied to an empty image they give this one.
+// Records yields every live record in key order. Applying them to an empty image reproduces this one.
 func (i *Image) Records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		_ = (i.cluster == nil || yield(i.cluster)) &&

@@ -85,7 +85,7 @@ func TestLookups(t *testing.T) {
 	}
 }
 
-// TestSlotOfGroup holds the hash rule: stored progress depends on it.
+// TestSlotOfGroup pins the hash function, on which stored offsets depend.
 func TestSlotOfGroup(t *testing.T) {
 	if n := new(Image).SlotNumber("billing"); n != -1 {
 		t.Errorf("before bootstrap: slot %d", n)
@@ -113,7 +113,7 @@ func TestApplyRefuses(t *testing.T) {
 	}
 }
 
-// TestHashDependsOnRecordsAlone reaches the same records by different ways.
+// TestHashDependsOnRecordsAlone reaches the same records through different histories.
 func TestHashDependsOnRecordsAlone(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	img := mustApply(t, new(Image), &Cluster{ID: "c", Slots: 8})
@@ -183,7 +183,7 @@ func randomRecord(rng *rand.Rand) Record {
 	}
 }
 
-// BenchmarkApplyTopic puts one topic with one queue into an image of ten thousand.
+// BenchmarkApplyTopic adds a single-queue topic to an image with 10,000 topics.
 func BenchmarkApplyTopic(b *testing.B) {
 	img := new(Image)
 	topic := func(n int) *Topic {
@@ -200,7 +200,7 @@ func BenchmarkApplyTopic(b *testing.B) {
 	}
 }
 
-// BenchmarkTopics walks over ten thousand topics, as Metadata does.
+// BenchmarkTopics iterates over 10,000 topics, as a Metadata request does.
 func BenchmarkTopics(b *testing.B) {
 	img := new(Image)
 	for n := range 10_000 {
@@ -214,7 +214,7 @@ func BenchmarkTopics(b *testing.B) {
 	}
 }
 
-// BenchmarkNearest looks for a name in ten thousand.
+// BenchmarkNearest searches 10,000 names for the closest one.
 func BenchmarkNearest(b *testing.B) {
 	img := new(Image)
 	for n := range 10_000 {

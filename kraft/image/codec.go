@@ -11,12 +11,12 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// Bounds of what a record may hold. A decoder refuses what is above; the controller refuses it before.
+// Limits of a record's contents. The decoder rejects larger values, and the controller rejects them beforehand.
 const (
 	MaxNameBytes    = 255
 	MaxQueues       = 100_000 // per topic
 	MaxConfigs      = 256     // per node
-	MaxOwnConfigs   = 4096    // per topic or group, those for single brokers included
+	MaxOwnConfigs   = 4096    // per topic or group, including per-broker overrides
 	MaxConfigBytes  = 4096    // of one config value
 	MaxListeners    = 64
 	MaxReplicas     = 15
@@ -25,23 +25,22 @@ const (
 	maxClusterBytes = 255
 )
 
-// recordVersion is the version written for every kind, but for shards whose replicas have changed, or are changing, and for nodes in
-// a rack or with one role.
+// recordVersion is the base version of every kind. The other versions add the fields noted.
 const (
 	recordVersion   = 1
-	rackVersion     = 2 // of a node: Rack follows
-	roleVersion     = 3 // of a node: Rack and Role follow
-	drainedVersion  = 4 // of a node: the same, and it is Drained
-	settledVersion  = 2 // of a shard: Settled follows
-	movingVersion   = 3 // of a shard: Settled, Retiring and Before follow
-	behindVersion   = 4 // of a shard: these and Behind follow
-	pinnedVersion   = 5 // of a shard: the same, and it is Pinned
-	floorVersion    = 2 // of a cluster: EpochFloor follows
-	signerVersion   = 2 // of a user: Password follows
-	disabledVersion = 3 // of a user who is disabled: Password follows, also if it is empty
+	rackVersion     = 2 // node: adds Rack
+	roleVersion     = 3 // node: adds Rack and Role
+	drainedVersion  = 4 // node: as roleVersion, and implies Drained
+	settledVersion  = 2 // shard: adds Settled
+	movingVersion   = 3 // shard: adds Settled, Retiring and Before
+	behindVersion   = 4 // shard: as movingVersion, and adds Behind
+	pinnedVersion   = 5 // shard: as behindVersion, and implies Pinned
+	floorVersion    = 2 // cluster: adds EpochFloor
+	signerVersion   = 2 // user: adds Password
+	disabledVersion = 3 // user: adds Password, even if empty, and implies Disabled
 )
 
-// versionOf is the oldest version that holds all of a record.
+// versionOf returns the oldest version that can represent a record.
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
 	case *Cluster:
@@ -228,11 +227,11 @@ func encodeConfigs(w *enc.Writer, configs map[string]string) {
 	}
 }
 
-// DecodeRecord reads a record; a nil value gives a Removal. It never panics and allocates no more than a small multiple of
-// what it is given. Errors wrap ErrUnknownKind, ErrUnknownVersion or ErrBadRecord.
+// DecodeRecord decodes a record; a nil value yields a Removal. It never panics, and allocates at most a small multiple
+// of its input. Errors wrap ErrUnknownKind, ErrUnknownVersion or ErrBadRecord.
 func DecodeRecord(key, value []byte) (Record, error) {
 	if len(key) == 0 {
-		return nil, fmt.Errorf("%w: it has no key", ErrBadRecord)
+		return nil, fmt.Errorf("%w: empty key", ErrBadRecord)
 	}
 	kind, name := Kind(key[0]), key[1:]
 	if err := checkKey(kind, name); err != nil {
@@ -279,7 +278,7 @@ func DecodeRecord(key, value []byte) (Record, error) {
 	return record, nil
 }
 
-// checkKey says whether name can be the key of an object of that kind.
+// checkKey checks that name is a valid key for an object of the kind.
 func checkKey(kind Kind, name []byte) error {
 	ok := false
 	switch kind {
@@ -300,12 +299,12 @@ func checkKey(kind Kind, name []byte) error {
 		return fmt.Errorf("kind %d: %w", kind, ErrUnknownKind)
 	}
 	if !ok {
-		return fmt.Errorf("%w: %v has a key of %d bytes that names nothing", ErrBadRecord, kind, len(name))
+		return fmt.Errorf("%w: %v has an invalid key of %d bytes", ErrBadRecord, kind, len(name))
 	}
 	return nil
 }
 
-// decodeFields reads the fields of a known kind; the caller asks r for errors.
+// decodeFields decodes the fields of a known kind. The caller checks r for errors.
 func decodeFields(kind Kind, name []byte, r *enc.Reader) Record {
 	switch kind {
 	case KindCluster:
@@ -356,7 +355,7 @@ func decodeShard(id ShardID, r *enc.Reader) *Shard {
 	return s
 }
 
-// decodeMove reads what newer versions have behind a shard's fields.
+// decodeMove decodes the fields that later versions append to a shard.
 func decodeMove(s *Shard, version uint64, r *enc.Reader) {
 	s.Settled, s.Pinned = r.Uint(math.MaxUint64), version == pinnedVersion
 	if version < movingVersion {

@@ -1,13 +1,13 @@
-// Package image is the cluster's metadata as one immutable value: cluster, nodes, shards, topics with the homes of their
-// queues, coordinator slots, group configs, users, rules and the next free producer id.
+// Package image is the cluster's metadata as one immutable value: the cluster, nodes, shards, topics with the placement
+// of their queues, coordinator slots, group configs, users, ACLs and the next free producer id.
 //
-// Its life: the quorum's machine holds the newest Image, asks kraft/controller for records, applies them and publishes the
-// result behind a pointer. Whoever reads holds one Image for as long as a request lasts and sees a cluster that does not
-// change under it. Applying a record copies the path to what it changes and nothing else.
+// The quorum's state machine holds the latest Image, obtains records from kraft/controller, applies them and publishes
+// the result behind a pointer. A reader holds one Image for the duration of a request and sees a consistent cluster.
+// Applying a record copies only the path to the changed object.
 //
-// A Record is the whole new state of one object (a topic, a shard, …) or its removal. Records have a binary form with a
-// key and a value; the set of live pairs is what a checkpoint holds and what Hash sums up. docs/format/metadata.md
-// describes the bytes.
+// A Record is the complete new state of one object (a topic, a shard, …) or its removal. Records are encoded as a key
+// and a value. A checkpoint holds the set of live pairs, and Hash covers that set. docs/format/metadata.md describes
+// the encoding.
 //
 //	img := new(image.Image)                       // the empty cluster
 //	img, err := img.Apply(&image.Cluster{…}, &image.Topic{Name: "orders", …})
@@ -16,6 +16,6 @@
 //	key, value := image.EncodeRecord(topic)
 //	record, err := image.DecodeRecord(key, value) // value nil: a Removal
 //
-// It decides nothing: whether a change is allowed is kraft/controller's part. It knows no protocol's error codes, and
-// nothing of offsets, members or leases, which live in the shards.
+// The package makes no decisions: kraft/controller validates changes. It knows no protocol error codes, and no offsets,
+// members or leases, which are stored in the shards.
 package image

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Dump writes the image as text, one record a line, in the order of Records; each line shows every field.
+// Dump writes the image as text, one record per line with all its fields, in the order of Records.
 func Dump(w io.Writer, i *Image) error {
 	if _, err := fmt.Fprintf(w, "image version=%d records=%d hash=%016x\n", i.Version(), i.Len(), i.Hash()); err != nil {
 		return err
@@ -21,7 +21,7 @@ func Dump(w io.Writer, i *Image) error {
 	return nil
 }
 
-// Describe writes a record as one line that shows every field.
+// Describe formats a record as one line with all its fields.
 func Describe(r Record) string {
 	switch r := r.(type) {
 	case *Cluster:
@@ -90,7 +90,7 @@ func describeQuorum(q *Quorum) string {
 	return b.String()
 }
 
-// describeUser leaves out what is kept of the passwords.
+// describeUser omits the stored secrets.
 func describeUser(u *User) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "user %q", u.Name)

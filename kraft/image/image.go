@@ -7,8 +7,8 @@ import (
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )
 
-// Image is the metadata of the whole cluster as of one entry of the metadata log. It never changes; any number of
-// goroutines may read it. The zero Image is the cluster before its first record.
+// Image is the metadata of the whole cluster as of one entry of the metadata log. It is immutable and safe for
+// concurrent reads. The zero Image is the cluster before its first record.
 type Image struct {
 	version uint64
 	hash    uint64
@@ -22,7 +22,7 @@ type Image struct {
 	collapsed ordered.Map[ordered.String, *Topic]
 	nodes     ordered.Map[ordered.Int, *Node]
 	shards    ordered.Map[ordered.Int, *Shard]
-	homes     ordered.Map[ordered.Int, int] // how many queues each shard has
+	homes     ordered.Map[ordered.Int, int] // number of queues per shard
 	slots     []ShardID
 	groups    ordered.Map[ordered.String, *Group]
 	producers *ProducerIDs
@@ -33,7 +33,7 @@ type Image struct {
 	quotas    ordered.Map[ordered.String, *Quota]
 }
 
-// Version is the index of the metadata log's entry that changed the image last; 0 before the first.
+// Version is the index of the last metadata log entry that changed the image, or 0.
 func (i *Image) Version() uint64 { return i.version }
 
 // At returns the same image with another version.
@@ -43,8 +43,8 @@ func (i *Image) At(version uint64) *Image {
 	return &next
 }
 
-// Hash sums up every live record. Two images with the same records have the same hash, whatever way led to them; the
-// version is not part of it.
+// Hash returns a hash of all live records. Images with the same records have the same hash, regardless of their history
+// and version.
 func (i *Image) Hash() uint64 { return i.hash }
 
 // Len is the number of live records.
@@ -58,10 +58,10 @@ func (i *Image) ClusterID() string {
 	return i.cluster.ID
 }
 
-// Cluster returns what holds for the whole cluster; false before bootstrap.
+// Cluster returns the cluster record, or false before bootstrap.
 func (i *Image) Cluster() (*Cluster, bool) { return i.cluster, i.cluster != nil }
 
-// FeatureLevel is what all nodes of the cluster know, 0 before bootstrap.
+// FeatureLevel is the level that all nodes support, or 0 before bootstrap.
 func (i *Image) FeatureLevel() int32 {
 	if i.cluster == nil {
 		return 0
@@ -69,13 +69,13 @@ func (i *Image) FeatureLevel() int32 {
 	return i.cluster.FeatureLevel
 }
 
-// Topic finds a topic by its own name.
+// Topic finds a topic by name, ignoring aliases.
 func (i *Image) Topic(name string) (*Topic, bool) { return i.topics.Get(ordered.String(name)) }
 
 // TopicByID finds a topic by its id.
 func (i *Image) TopicByID(id UUID) (*Topic, bool) { return i.ids.Get(ordered.UUID(id)) }
 
-// Resolve finds a topic by its own name or by its alias. The two never clash.
+// Resolve finds a topic by name or alias. Names and aliases never conflict.
 func (i *Image) Resolve(name string) (*Topic, bool) {
 	if t, ok := i.Topic(name); ok {
 		return t, true
@@ -86,7 +86,7 @@ func (i *Image) Resolve(name string) (*Topic, bool) {
 // AliasOwner returns the topic that has this alias.
 func (i *Image) AliasOwner(alias string) (*Topic, bool) { return i.aliases.Get(ordered.String(alias)) }
 
-// Collision returns the topic whose name is the same as this one once every "." is written as "_".
+// Collision returns the topic whose name equals this one after replacing "." with "_".
 func (i *Image) Collision(name string) (*Topic, bool) {
 	return i.collapsed.Get(ordered.String(Collapse(name)))
 }
@@ -105,8 +105,9 @@ func (i *Image) TopicsFrom(start string) iter.Seq[*Topic] {
 	}
 }
 
-// TopicChanges yields the topics that are not the same in an earlier image, by id: as they were, nil if new, and as they are, nil if gone. It
-// costs as much as has changed, however many topics there are.
+// TopicChanges yields the old and new state of each topic that differs from an earlier image, in id order. The old
+// state is nil for a created topic, and the new one for a deleted topic. The cost is proportional to the number of
+// changes.
 func (i *Image) TopicChanges(since *Image) iter.Seq2[*Topic, *Topic] {
 	return ordered.Changes(since.ids, i.ids)
 }
@@ -123,7 +124,7 @@ func (i *Image) QueuesOn(shard ShardID) int {
 	return n
 }
 
-// TopicConfig returns what was set on a topic explicitly for one config.
+// TopicConfig returns the explicitly set value of a topic config.
 func (i *Image) TopicConfig(topic, config string) (string, bool) {
 	t, ok := i.Topic(topic)
 	if !ok {
@@ -164,7 +165,7 @@ func (i *Image) ShardByName(name string) (*Shard, bool) {
 	return nil, false
 }
 
-// InSync are the nodes whose replicas of a shard have what is committed: not those that are behind, and not those that nobody hears of.
+// InSync returns the nodes with an in-sync replica of a shard: those that are neither lagging nor fenced.
 func (i *Image) InSync(s *Shard) (nodes []NodeID) {
 	for _, r := range s.Replicas {
 		if n, ok := i.Node(r.Node); ok && !n.Fenced && !s.Lags(r) {
@@ -183,8 +184,8 @@ func (i *Image) ShardCount() int { return i.shards.Len() }
 // SlotCount is the number of coordinator slots, fixed at bootstrap; 0 before.
 func (i *Image) SlotCount() int { return len(i.slots) }
 
-// SlotNumber is the coordinator slot of a group: FNV-1a, 64 bits, of the group's name, modulo the number of slots. It is
-// -1 before bootstrap. The rule is for life: a group's progress is stored in the shard it leads to.
+// SlotNumber is the coordinator slot of a group: the 64-bit FNV-1a hash of its name, modulo the number of slots. It is
+// -1 before bootstrap. This function must never change, because a group's offsets are stored in its slot's shard.
 func (i *Image) SlotNumber(group string) int {
 	if len(i.slots) == 0 {
 		return -1
@@ -194,7 +195,7 @@ func (i *Image) SlotNumber(group string) int {
 	return int(h.Sum64() % uint64(len(i.slots)))
 }
 
-// Slot is the shard that coordinates a group and keeps its progress, NoShard if none is assigned.
+// Slot is the shard that coordinates a group and stores its offsets, or NoShard if none is assigned.
 func (i *Image) Slot(group string) ShardID { return i.SlotShard(i.SlotNumber(group)) }
 
 // SlotShard is the shard of a coordinator slot, NoShard if there is none.
@@ -211,7 +212,8 @@ func (i *Image) Group(name string) (*Group, bool) { return i.groups.Get(ordered.
 // Groups yields the groups that have configs, by name.
 func (i *Image) Groups() iter.Seq[*Group] { return i.groups.Values() }
 
-// NodeSettings returns what was set on a running node by settings' names, or on all nodes (NoNode); nil if nothing was.
+// NodeSettings returns the dynamic settings of a node, or the cluster-wide ones for NoNode. It is nil if there are
+// none.
 func (i *Image) NodeSettings(id NodeID) map[string]string {
 	if s, ok := i.settings.Get(ordered.Int(id)); ok {
 		return s.Configs
@@ -219,10 +221,10 @@ func (i *Image) NodeSettings(id NodeID) map[string]string {
 	return nil
 }
 
-// Quorum is who should have a replica of the metadata log; false where that was never written down.
+// Quorum returns the desired members of the metadata quorum, or false if they were never recorded.
 func (i *Image) Quorum() (*Quorum, bool) { return i.quorum, i.quorum != nil }
 
-// NextProducerID is the lowest producer id that was never handed out.
+// NextProducerID is the lowest unallocated producer id.
 func (i *Image) NextProducerID() int64 {
 	if i.producers == nil {
 		return 0

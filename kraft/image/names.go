@@ -2,31 +2,31 @@ package image
 
 import "strings"
 
-// Longest names, in bytes. Kafka's is org.apache.kafka.common.internals.Topic; RocketMQ's are TopicValidator and the 255 of
-// its broker for retry and dead-letter topics.
+// Maximum name lengths in bytes. Kafka's comes from org.apache.kafka.common.internals.Topic. RocketMQ's come from
+// TopicValidator and from its broker's limit of 255 for retry and dead-letter topics.
 const (
 	MaxKafkaName            = 249
 	MaxRocketMQName         = 127
 	MaxRocketMQInternalName = 255
 )
 
-// Prefixes of the topics that RocketMQ makes per consumer group (MixAll).
+// Prefixes of the topics that RocketMQ creates per consumer group (MixAll).
 const (
 	RetryPrefix      = "%RETRY%"
 	DeadLetterPrefix = "%DLQ%"
 )
 
-// OffsetsTopic is where Kafka's clients look for what is kept for groups.
+// OffsetsTopic is the topic in which Kafka clients expect group metadata and offsets.
 const OffsetsTopic = "__consumer_offsets"
 
-// KafkaLegal says whether Kafka clients can name a topic so: 1 to 249 of letters, digits, ".", "_", "-", and neither "."
-// nor "..".
+// KafkaLegal reports whether name is a legal Kafka topic name: 1 to 249 letters, digits, ".", "_" or "-", and neither
+// "." nor "..".
 func KafkaLegal(name string) bool {
 	return name != "" && len(name) <= MaxKafkaName && name != "." && name != ".." && only(name, "._-")
 }
 
-// RocketMQLegal says whether RocketMQ clients can name a topic so: 1 to 127 of letters, digits, "%", "|", "_", "-"; 255
-// for retry and dead-letter topics.
+// RocketMQLegal reports whether name is a legal RocketMQ topic name: 1 to 127 letters, digits, "%", "|", "_" or "-", or
+// up to 255 for retry and dead-letter topics.
 func RocketMQLegal(name string) bool {
 	limit := MaxRocketMQName
 	if GroupTopic(name) {
@@ -35,12 +35,13 @@ func RocketMQLegal(name string) bool {
 	return name != "" && len(name) <= limit && only(name, "%|_-")
 }
 
-// GroupTopic says whether the name is a retry or dead-letter topic's.
+// GroupTopic reports whether name is a retry or dead-letter topic.
 func GroupTopic(name string) bool {
 	return strings.HasPrefix(name, RetryPrefix) || strings.HasPrefix(name, DeadLetterPrefix)
 }
 
-// DeadLetterTopic is the topic of a group's dead letters. Groups of Kafka's clients may have names that no topic can have: what is not legal there is "_".
+// DeadLetterTopic returns a group's dead-letter topic. Kafka group names can contain characters that are illegal in
+// topic names; these become "_".
 func DeadLetterTopic(group string) string {
 	name := []byte(DeadLetterPrefix + group)
 	for i, c := range name {
@@ -51,11 +52,12 @@ func DeadLetterTopic(group string) string {
 	return string(name[:min(len(name), MaxRocketMQInternalName)])
 }
 
-// Collapse writes "_" for ".": Kafka refuses two topics whose names are then the same, because its metrics are.
+// Collapse replaces "." with "_". Kafka rejects two topics whose collapsed names are equal, because their metric names
+// would collide.
 func Collapse(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
-// DefaultAlias is the name that a topic gets in the protocol that can't spell its own name; "" when both can spell it or
-// when the rule gives nothing that is legal.
+// DefaultAlias returns a topic's name in the protocol in which its own name is illegal. It is "" if the name is legal
+// in both, or if the result would be illegal.
 //
 //	orders.v1        → orders_v1 for RocketMQ
 //	%RETRY%billing   → retry.billing for Kafka
@@ -85,7 +87,7 @@ func legalOrNone(name string, legal func(string) bool) string {
 	return name
 }
 
-// only says whether name has nothing but ASCII letters, digits and the bytes of extra.
+// only reports whether name consists only of ASCII letters, digits and the bytes of extra.
 func only(name, extra string) bool {
 	for i := range len(name) {
 		c := name[i]

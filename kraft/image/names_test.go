@@ -63,7 +63,7 @@ func TestDeadLetterTopic(t *testing.T) {
 	}
 }
 
-// FuzzDefaultAlias holds that a default alias is a name of the other protocol, whatever the name.
+// FuzzDefaultAlias checks that a default alias is always legal in the other protocol.
 func FuzzDefaultAlias(f *testing.F) {
 	f.Add("orders.v1")
 	f.Add("%RETRY%a|b")
@@ -101,7 +101,7 @@ func TestNearest(t *testing.T) {
 	}
 }
 
-// FuzzDistance compares the banded distance with the textbook's.
+// FuzzDistance compares the banded distance with the textbook algorithm.
 func FuzzDistance(f *testing.F) {
 	f.Add("orders", "oredrs", uint8(4))
 	f.Add("", "abc", uint8(3))

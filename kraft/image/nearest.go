@@ -5,9 +5,9 @@ import "iter"
 // nearestCandidates bounds the work of Nearest.
 const nearestCandidates = 10_000
 
-// Nearest finds the topic name that was probably meant, for a sentence that says "did you mean": the one with the fewest
-// changed, added, dropped or swapped characters, at most one per four characters of the name (at least one, at most
-// three). It looks at the first 10,000 topics. Internal topics are not proposed.
+// Nearest finds a topic name for a "did you mean" suggestion: the one with the smallest edit distance, allowing one
+// edit per four characters of the name (at least one, at most three). It checks the first 10,000 topics and skips
+// internal ones.
 func (i *Image) Nearest(name string) (string, bool) {
 	return NearestOf(name, func(yield func(string) bool) {
 		for t := range i.Topics() {
@@ -23,7 +23,7 @@ func NearestOf(name string, names iter.Seq[string]) (nearest string, found bool)
 	return NearestWithin(min(max(len(name)/4, 1), 3), name, names)
 }
 
-// NearestWithin is NearestOf for names that are at most so many changes away; of equally near ones the first wins.
+// NearestWithin is like NearestOf with an explicit maximum edit distance. The first of equally close names wins.
 func NearestWithin(changes int, name string, names iter.Seq[string]) (nearest string, found bool) {
 	if len(name) > MaxNameBytes {
 		return "", false
@@ -35,7 +35,7 @@ func NearestWithin(changes int, name string, names iter.Seq[string]) (nearest st
 			break
 		}
 		if limit == 1 && candidate != name {
-			continue // only the name itself is nearer than what was found
+			continue // only an exact match could be closer
 		}
 		if d := distance(name, candidate, limit); d < limit {
 			nearest, found, limit = candidate, true, d
@@ -47,8 +47,8 @@ func NearestWithin(changes int, name string, names iter.Seq[string]) (nearest st
 	return nearest, found
 }
 
-// distance is the number of edits between two texts (Damerau and Levenshtein's, swaps of neighbours only), or limit if it
-// is limit or more. Only cells nearer than limit to the diagonal can count, so no others are computed.
+// distance returns the Damerau-Levenshtein distance (adjacent transpositions only), capped at limit. Only cells closer
+// than limit to the diagonal can matter, so no others are computed.
 func distance(a, b string, limit int) int {
 	if len(a)-len(b) >= limit || len(b)-len(a) >= limit || len(b) > MaxNameBytes {
 		return limit

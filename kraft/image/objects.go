@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// NodeID names a process of the cluster, as Kafka's node.id does.
+// NodeID identifies a node in the cluster, like Kafka's node.id.
 type NodeID int32
 
-// ShardID numbers a shard, from 0.
+// ShardID identifies a shard. Ids start at 0.
 type ShardID int32
 
 // Absent ids.
@@ -18,30 +18,30 @@ const (
 	NoShard ShardID = -1
 )
 
-// Cluster is what holds for the whole cluster. There is one record of it, made at bootstrap.
+// Cluster holds the cluster-wide metadata. It is a single record, created at bootstrap.
 type Cluster struct {
 	ID string // as in Kafka: usually 22 characters of base64
-	// FeatureLevel bounds the commands that may be proposed, and says by which rules the controller decides.
+	// FeatureLevel determines which commands can be proposed and which rules the controller applies.
 	FeatureLevel int32
 	// Slots is the number of coordinator slots; it never changes.
 	Slots   int32
 	Created int64 // log time, ms
-	// EpochFloor is the lowest leader epoch with which new queues begin: above what clients were shown of deleted topics. 0: none was
-	// deleted since there is such a floor.
+	// EpochFloor is the minimum initial leader epoch of new queues, above every epoch of a deleted topic. It is 0 if no
+	// topic was deleted since the feature level introduced the floor.
 	EpochFloor int32
 }
 
-// Role is what a node takes part in; Kafka calls it process.roles. Every node follows the metadata.
+// Role is a node's role, Kafka's process.roles. Every node replicates the metadata.
 type Role uint8
 
-// The roles. Their numbers stand in records.
+// The roles. Their numbers are stored in records.
 const (
-	BothRoles      Role = 0 // what nodes do as a rule: a broker that may vote in the metadata quorum
-	BrokerRole     Role = 1 // holds shards and serves clients, and never votes
-	ControllerRole Role = 2 // may vote, holds no shards and serves no clients
+	BothRoles      Role = 0 // the default: a broker that can vote in the metadata quorum
+	BrokerRole     Role = 1 // hosts shards and serves clients, and never votes
+	ControllerRole Role = 2 // can vote, hosts no shards and serves no clients
 )
 
-// String writes the role as process.roles has it.
+// String formats the role as in process.roles.
 func (r Role) String() string {
 	switch r {
 	case BrokerRole:
@@ -58,13 +58,13 @@ type Node struct {
 	ID NodeID
 	// Incarnation is new at each start of the process.
 	Incarnation UUID
-	// Directory is the id of the data directory; it stays for the node's life.
+	// Directory is the id of the data directory, which is fixed for the node's lifetime.
 	Directory UUID
 	Listeners []Listener
-	// Fenced nodes are not shown to clients: not ready yet, or not heard of.
+	// Fenced nodes are hidden from clients: they are not ready yet, or their session has expired.
 	Fenced     bool
 	Registered int64  // log time of this incarnation's registration, ms
-	Rack       string // where it stands, for consumers that read nearby; "" if that was not said
+	Rack       string // broker.rack, for rack-aware consumers; "" if not set
 	Role       Role
 	// Drained nodes are being decommissioned: their replicas are moved away, and they receive no new ones. Below feature
 	// level 9 the flag marks a node whose last preferred leadership an operator has moved away.
@@ -74,7 +74,7 @@ type Node struct {
 // TakesReplicas reports whether replicas may be placed on the node.
 func (n *Node) TakesReplicas() bool { return !n.Drained && n.Role != ControllerRole }
 
-// Listener is an address at which a node is reached, as it is advertised.
+// Listener is an advertised address of a node.
 type Listener struct {
 	Name     string // INTERNAL, PLAINTEXT, ROCKETMQ, …
 	Protocol string // PLAINTEXT, SSL, ROCKETMQ, NAMESRV, HTTP, …
@@ -95,14 +95,14 @@ func (n *Node) Listener(name string) (Listener, bool) {
 	return Listener{}, false
 }
 
-// APIListener names the listener by which the HTTP API reaches the fronts. It exists in memory only, on every node that serves clients, and is
-// not registered. Its host is APIHost and the node's id.
+// APIListener is the listener through which the HTTP API reaches the fronts. It exists only in memory, on every node
+// that serves clients, and is not registered. Its host is APIHost followed by the node's id.
 const (
 	APIListener = "HTTP API"
 	APIHost     = "node-"
 )
 
-// apiListener has the port of RocketMQ's clients, because offset message ids contain it.
+// apiListener uses the port of the RocketMQ listener, because offset message ids contain it.
 func (n *Node) apiListener() Listener {
 	api := Listener{Name: APIListener, Protocol: "PLAINTEXT", Host: APIHost + strconv.Itoa(int(n.ID)), Port: 1}
 	if i := slices.IndexFunc(n.Listeners, func(l Listener) bool { return l.Protocol == "ROCKETMQ" }); i >= 0 {
@@ -111,11 +111,11 @@ func (n *Node) apiListener() Listener {
 	return api
 }
 
-// shardMark stands between a listener's name and the number of the shard that its port is for.
+// shardMark separates a listener's name from the shard id in a per-shard listener name.
 const shardMark = "/"
 
-// ShardListener names the listener of a node's RocketMQ clients for one shard: old clients take an address for a broker, so
-// that each shard has its own. That of shard 0 is the listener itself.
+// ShardListener returns the name of a node's RocketMQ listener for one shard. Old clients identify a broker by its
+// address, so each shard has its own. Shard 0 uses the listener itself.
 func ShardListener(name string, shard ShardID) string {
 	if shard == 0 {
 		return name
@@ -123,11 +123,11 @@ func ShardListener(name string, shard ShardID) string {
 	return name + shardMark + strconv.Itoa(int(shard))
 }
 
-// VIPListener names where RocketMQ's Java clients up to 4.5.0 are led that would be led to a listener, if that is another port: they
-// connect to the one two below it.
+// VIPListener returns the name of the address advertised to RocketMQ Java clients up to 4.5.0, if it differs from the
+// listener's. These clients connect to the advertised port minus two.
 func VIPListener(name string) string { return name + shardMark + "vip" }
 
-// BaseListener is the listener that a shard's listener belongs to, or the listener itself.
+// BaseListener returns the parent of a per-shard listener, or name itself.
 func BaseListener(name string) string {
 	base, _, _ := strings.Cut(name, shardMark)
 	return base
@@ -136,29 +136,31 @@ func BaseListener(name string) string {
 // Shard is a replicated commitlog with one leader and many queues.
 type Shard struct {
 	ID   ShardID
-	UID  UUID   // seeds the frames of its log
-	Name string // what RocketMQ clients know as brokerName
-	// Replicas are the desired ones; Version counts their changes. The shard's own raft configuration holds the real ones.
+	UID  UUID   // seeds the frame checksums of its log
+	Name string // the brokerName that RocketMQ clients see
+	// Replicas are the desired replicas, and Version counts their changes. The shard's raft configuration holds the
+	// actual ones.
 	Replicas []Replica
 	Version  uint64
-	// Founders is the highest replica id of the creation: replicas 1..Founders bootstrap the log, all later ones start
+	// Founders is the number of initial replicas: replicas 1..Founders bootstrap the log, and all later ones start
 	// empty, as learners.
 	Founders uint64
 	// NextReplica is the next replica id to issue; ids are never reused.
 	NextReplica uint64
-	// Leader and Term are observed, newest term first; NoNode and 0 when nothing was reported yet.
+	// Leader and Term are the report with the highest term, or NoNode and 0 before the first report.
 	Leader NodeID
 	Term   int64
-	// Settled is the newest Version that the shard's own raft configuration has reached: replicas that are not desired are
-	// given up by then, and their data may go. 0: the one of the creation.
+	// Settled is the latest Version that the shard's raft configuration has reached. Replicas that are no longer
+	// desired have been removed by then, and their data can be deleted. 0 means the initial version.
 	Settled uint64
-	// Retiring are replicas that are not desired any more, while the shard's raft configuration may still count on them: their
-	// nodes keep them until the shard has settled.
+	// Retiring are replicas that are no longer desired, but may still be in the shard's raft configuration. Their nodes
+	// keep them until the shard has settled.
 	Retiring []Replica
-	// Before is where the replicas were when they began to move, the preferred leader first; nil while none does.
+	// Before lists the replicas' nodes before the current move, with the preferred leader first. It is nil if no move
+	// is in progress.
 	Before []NodeID
-	// Behind are the raft ids of desired replicas that lack what is committed, as the leader told last: all others are in sync, as
-	// long as their nodes live.
+	// Behind holds the raft ids of the desired replicas that the leader last reported as lagging. All others are in
+	// sync while their nodes are alive.
 	Behind []uint64
 	// Pinned shards were assigned to their nodes by an operator. The balancer does not move them.
 	Pinned bool
@@ -176,7 +178,7 @@ type Replica struct {
 // ReplicaOn finds the replica that a node should hold.
 func (s *Shard) ReplicaOn(node NodeID) (Replica, bool) { return on(node, s.Replicas) }
 
-// KeptOn finds the replica that a node has to keep for now: the one that it should hold, or one that retires.
+// KeptOn finds the replica that a node must currently keep: a desired or a retiring one.
 func (s *Shard) KeptOn(node NodeID) (Replica, bool) {
 	if r, ok := on(node, s.Replicas); ok {
 		return r, true
@@ -184,7 +186,7 @@ func (s *Shard) KeptOn(node NodeID) (Replica, bool) {
 	return on(node, s.Retiring)
 }
 
-// Nodes are those of the desired replicas, the preferred leader first.
+// Nodes returns the nodes of the desired replicas, with the preferred leader first.
 func (s *Shard) Nodes() []NodeID {
 	nodes := make([]NodeID, len(s.Replicas))
 	for i, r := range s.Replicas {
@@ -193,7 +195,7 @@ func (s *Shard) Nodes() []NodeID {
 	return nodes
 }
 
-// Lags says that a replica is behind, as the shard's leader told last.
+// Lags reports whether the shard's leader last reported a replica as lagging.
 func (s *Shard) Lags(r Replica) bool { return slices.Contains(s.Behind, r.ID) }
 
 func on(node NodeID, replicas []Replica) (Replica, bool) {
@@ -204,19 +206,20 @@ func on(node NodeID, replicas []Replica) (Replica, bool) {
 	return replicas[i], true
 }
 
-// Slot assigns a coordinator slot to the shard that keeps its groups' progress.
+// Slot assigns a coordinator slot to the shard that stores its groups' offsets.
 type Slot struct {
 	Number int32
 	Shard  ShardID
 }
 
-// Group holds what was set on a consumer group.
+// Group holds a consumer group's configs.
 type Group struct {
 	Name    string
 	Configs map[string]string
 }
 
-// NodeSettings holds what was set on a running node, over what it was started with; or, for NoNode, on all nodes.
+// NodeSettings holds the dynamic settings of a node, or the cluster-wide ones for NoNode. They override the startup
+// configuration.
 type NodeSettings struct {
 	Node    NodeID
 	Configs map[string]string
@@ -224,23 +227,24 @@ type NodeSettings struct {
 
 // ProducerIDs is the counter of producer ids.
 type ProducerIDs struct {
-	Next int64 // the lowest that was never handed out
+	Next int64 // the lowest unallocated id
 }
 
-// Quorum is who has a replica of the metadata log, as it should be; the log's own membership follows it. A cluster that never had
-// more than one node may be without.
+// Quorum is the desired membership of the metadata log; the raft configuration converges on it. A cluster that never
+// had more than one node may lack this record.
 type Quorum struct {
 	Next    uint64 // the next replica id to issue; ids are never reused
 	Members []Member
 }
 
-// Member is a replica of the metadata log. What counts is the directory: a node whose disk was wiped is another member.
+// Member is a replica of the metadata log. It is identified by its directory: a node whose disk was wiped is a
+// different member.
 type Member struct {
 	Replica   uint64
 	Node      NodeID
 	Directory UUID
-	Address   string // where the others reach it until it is registered; "" for founders, whom everybody is told of
-	Voter     bool   // the others follow
+	Address   string // the node's address until it registers; "" for founders, whose addresses are configured
+	Voter     bool   // false: an observer
 }
 
 // Member finds a node's replica.

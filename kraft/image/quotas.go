@@ -11,16 +11,16 @@ import (
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )
 
-// QuotaName is one part of whom a quota is about: nobody in particular (""), one name, or all that have no quota of their own.
+// QuotaName is one component of a quota entity: absent (""), a specific name, or the default.
 type QuotaName string
 
-// AllOthers are those without a quota of their own, which Kafka calls the default.
+// DefaultQuota is Kafka's default entity name. It matches every name that has no quota of its own.
 const AllOthers QuotaName = "*"
 
-// QuotaOf is the one with this name.
+// QuotaOf returns the QuotaName for a specific name.
 func QuotaOf(name string) QuotaName { return QuotaName("=" + name) }
 
-// Name is the name, if it is one.
+// Name returns the specific name, or false if n is absent or the default.
 func (n QuotaName) Name() (string, bool) {
 	if n == "" || n == AllOthers {
 		return "", false
@@ -28,36 +28,36 @@ func (n QuotaName) Name() (string, bool) {
 	return string(n[1:]), true
 }
 
-// QuotaEntity says whom a quota is about: a user, a client id, both, or an address (ClientQuotaEntity).
+// QuotaEntity identifies the subject of a quota: a user, a client id, both, or an address (ClientQuotaEntity).
 type QuotaEntity struct{ User, ClientID, Address QuotaName }
 
-// Quota limits what clients take of each node.
+// Quota limits an entity's usage of each node.
 type Quota struct {
 	Entity QuotaEntity
-	Limits map[string]float64 // by Kafka's names, see kraft/quota
+	Limits map[string]float64 // by Kafka's quota names; see kraft/quota
 }
 
-// Bounds of quotas.
+// Limits of a quota record.
 const (
 	MaxLimits         = 16
 	maxQuotaNameBytes = 1 + MaxRuleBytes
 )
 
-// Quota finds what is said about exactly this entity.
+// Quota returns the quota of exactly this entity.
 func (i *Image) Quota(e QuotaEntity) (*Quota, bool) {
 	return i.quotas.Get(ordered.String(e.key()))
 }
 
-// Quotas yields all of them.
+// Quotas yields all quotas.
 func (i *Image) Quotas() iter.Seq[*Quota] { return i.quotas.Values() }
 
-// HasQuotas says whether there is any.
+// HasQuotas reports whether any quota exists.
 func (i *Image) HasQuotas() bool { return i.quotas.Len() > 0 }
 
-// RemoveQuota removes what is said about an entity.
+// RemoveQuota removes an entity's quota.
 func RemoveQuota(e QuotaEntity) Removal { return Removal{KindQuota, string(e.key())} }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Quota) Kind() Kind { return KindQuota }
 
 func (q *Quota) key() []byte { return q.Entity.key() }
@@ -70,7 +70,7 @@ func (e QuotaEntity) key() []byte {
 	return w.Bytes()
 }
 
-// String writes an entity for people.
+// String formats an entity for display.
 func (e QuotaEntity) String() string {
 	text := ""
 	for _, part := range []struct {
@@ -80,7 +80,7 @@ func (e QuotaEntity) String() string {
 		if name, one := part.name.Name(); one {
 			text += fmt.Sprintf(" %s %q", part.kind, name)
 		} else if part.name == AllOthers {
-			text += fmt.Sprintf(" every other %s", part.kind)
+			text += fmt.Sprintf(" default %s", part.kind)
 		}
 	}
 	return text
@@ -91,7 +91,7 @@ func entityOf(key []byte) (e QuotaEntity, err error) {
 	for _, n := range []*QuotaName{&e.User, &e.ClientID, &e.Address} {
 		*n = QuotaName(r.String(maxQuotaNameBytes))
 		if *n != "" && *n != AllOthers && (*n)[0] != '=' {
-			return e, fmt.Errorf("%q names nobody", string(*n))
+			return e, fmt.Errorf("invalid quota entity name %q", string(*n))
 		}
 	}
 	return e, r.Close()
@@ -107,7 +107,7 @@ func encodeQuota(w *enc.Writer, q *Quota) {
 
 func decodeQuota(key []byte, r *enc.Reader) *Quota {
 	q := &Quota{Limits: map[string]float64{}}
-	q.Entity, _ = entityOf(key) // checkKey has looked
+	q.Entity, _ = entityOf(key) // validated by checkKey
 	for range r.Count(MaxLimits) {
 		name := r.String(MaxNameBytes)
 		q.Limits[name] = math.Float64frombits(r.Uint(math.MaxUint64))

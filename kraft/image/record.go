@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Kind says what a record is about. The numbers stand in checkpoints and never change their meaning.
+// Kind is the type of a record. The numbers are stored in checkpoints and never change their meaning.
 type Kind uint8
 
 // The kinds of records.
@@ -25,7 +25,7 @@ const (
 	KindQuota       Kind = 12
 )
 
-// String names the kind as a dump writes it.
+// String returns the kind's name as it appears in a dump.
 func (k Kind) String() string {
 	switch k {
 	case KindCluster:
@@ -57,70 +57,71 @@ func (k Kind) String() string {
 	}
 }
 
-// Errors of records; they come wrapped with the kind and the place.
+// Record errors. They are wrapped with the kind and the position.
 var (
-	ErrUnknownKind    = errors.New("this kind of metadata record is unknown to this version")
-	ErrUnknownVersion = errors.New("this version of a metadata record is unknown to this version")
-	ErrBadRecord      = errors.New("a metadata record can't be decoded")
+	ErrUnknownKind    = errors.New("unknown metadata record kind")
+	ErrUnknownVersion = errors.New("unknown metadata record version")
+	ErrBadRecord      = errors.New("cannot decode metadata record")
 )
 
-// Record is the whole new state of one object, or its Removal. The types are *Cluster, *Node, *Shard, *Slot, *Topic,
-// *Group, *ProducerIDs, *NodeSettings, *Quorum, *User, *Rules, *Quota and Removal. A record must not be changed once it was applied.
+// Record is the complete new state of one object, or its Removal. The types are *Cluster, *Node, *Shard, *Slot, *Topic,
+// *Group, *ProducerIDs, *NodeSettings, *Quorum, *User, *Rules, *Quota and Removal. A record must not be modified after
+// it is applied.
 type Record interface {
-	// Kind says what the record is about.
+	// Kind returns the record's type.
 	Kind() Kind
 	// key is the object's name within its kind, in its encoded form.
 	key() []byte
 }
 
-// Removal takes one object away. To remove what is not there does nothing.
+// Removal removes one object. Removing a missing object has no effect.
 type Removal struct {
 	kind Kind
 	name string
 }
 
-// RemoveTopic removes a topic by its own name.
+// RemoveTopic removes a topic by name, not by alias.
 func RemoveTopic(name string) Removal { return Removal{KindTopic, name} }
 
-// RemoveGroup removes what was set on a group.
+// RemoveGroup removes a group's configs.
 func RemoveGroup(name string) Removal { return Removal{KindGroup, name} }
 
-// RemoveNode takes a node's registration away.
+// RemoveNode removes a node's registration.
 func RemoveNode(id NodeID) Removal { return Removal{KindNode, string(number(int32(id)))} }
 
-// RemoveSettings removes what was set on a node, or on all of them (NoNode).
+// RemoveSettings removes the dynamic settings of a node, or the cluster-wide ones (NoNode).
 func RemoveSettings(id NodeID) Removal {
 	return Removal{KindSettings, string((&NodeSettings{Node: id}).key())}
 }
 
-// Kind says what is removed.
+// Kind returns the kind of the removed object.
 func (r Removal) Kind() Kind { return r.kind }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Cluster) Kind() Kind { return KindCluster }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Node) Kind() Kind { return KindNode }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Shard) Kind() Kind { return KindShard }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Slot) Kind() Kind { return KindSlot }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Topic) Kind() Kind { return KindTopic }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Group) Kind() Kind { return KindGroup }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*ProducerIDs) Kind() Kind { return KindProducerIDs }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*NodeSettings) Kind() Kind { return KindSettings }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*Quorum) Kind() Kind { return KindQuorum }
 
 func (r Removal) key() []byte    { return []byte(r.name) }
@@ -148,13 +149,13 @@ func settingsOf(key []byte) NodeID {
 	return NodeID(binary.BigEndian.Uint32(key))
 }
 
-// number is the key of a numbered object: big-endian, so that keys sort as the numbers do. Numbers are never negative.
+// number is the key of an object with a numeric id: big-endian, so that keys sort numerically. Ids are never negative.
 func number(n int32) []byte { return binary.BigEndian.AppendUint32(nil, uint32(n)) }
 
-// RecordKey is the key under which a record stands in a checkpoint: the kind, then the object's name within it.
+// RecordKey returns a record's key in a checkpoint: the kind, followed by the object's name.
 func RecordKey(r Record) []byte { return append([]byte{byte(r.Kind())}, r.key()...) }
 
-// EncodeRecord gives a record's key and value; the value of a Removal is nil.
+// EncodeRecord returns a record's key and value. The value of a Removal is nil.
 func EncodeRecord(r Record) (key, value []byte) {
 	return RecordKey(r), encodeValue(r)
 }

@@ -121,7 +121,7 @@ func TestDecodeRecordRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecodeRecord holds that nothing panics, and that what is read is written back so that it reads the same.
+// FuzzDecodeRecord checks that decoding never panics and that a decoded record round-trips.
 func FuzzDecodeRecord(f *testing.F) {
 	for _, r := range samples() {
 		key, value := EncodeRecord(r)
@@ -151,7 +151,7 @@ func FuzzDecodeRecord(f *testing.F) {
 	})
 }
 
-// TestRecordBytes holds the example of docs/format/metadata.md.
+// TestRecordBytes checks the example in docs/format/metadata.md.
 func TestRecordBytes(t *testing.T) {
 	topic := &Topic{
 		Name: "a.b", ID: UUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, Alias: "a_b", Created: 1000, Origin: ByKafka,

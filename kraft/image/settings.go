@@ -30,7 +30,7 @@ const (
 	Alias                = "rocketmq.alias"
 )
 
-// Values of cleanup.policy, which is a list of them. An empty one keeps everything.
+// Items of the cleanup.policy list. An empty list keeps all records.
 const (
 	DeletePolicy  = "delete"
 	CompactPolicy = "compact"
@@ -44,7 +44,7 @@ const (
 
 // Values of compression.type besides the names of codecs.
 const (
-	ProducerCompression = "producer" // as the producer compressed them
+	ProducerCompression = "producer" // keep the producer's compression
 	Uncompressed        = "uncompressed"
 )
 
@@ -56,39 +56,40 @@ const (
 	TransactionMessages = "TRANSACTION"
 	PriorityMessages    = "PRIORITY"
 	MixedMessages       = "MIXED"
-	UnspecifiedMessages = "UNSPECIFIED" // nobody has said which
+	UnspecifiedMessages = "UNSPECIFIED" // no type was specified
 )
 
-// Settings is a topic's configs as values that a request can act on.
+// Settings holds a topic's effective configs as typed values.
 type Settings struct {
-	KeepAll              bool  // nothing is deleted, whatever the next two say: cleanup.policy is without delete
+	KeepAll              bool  // cleanup.policy lacks delete, so the retention limits do not apply
 	RetentionMs          int64 // -1: forever
 	RetentionBytes       int64 // per queue; -1: no limit
-	SegmentBytes         int64 // what goes at once of records whose producers gave them old times, and within
-	SegmentMs            int64 // which time
-	MaxMessageBytes      int32 // of a record batch as it is stored
-	LogAppendTime        bool  // else the producer's own time
+	SegmentBytes         int64 // size of a logical segment, the unit of expiry for records with old timestamps
+	SegmentMs            int64 // time span of a logical segment
+	MaxMessageBytes      int32 // maximum stored size of a record batch
+	LogAppendTime        bool  // false: use the producer's timestamp
 	TimestampBeforeMaxMs int64
 	TimestampAfterMaxMs  int64
-	Compression          string // how batches are stored: compression.type
+	Compression          string // compression.type
 	Levels               CompressionLevels
 	MessageType          string
-	Compact              bool // of each key the newest record is kept, and every record has one: cleanup.policy has compact
+	Compact              bool // cleanup.policy includes compact: the latest record of each key is kept, and keys are required
 	Compaction           Compaction
 }
 
-// Compaction says when a compacted topic's queues are compacted, and how long tombstones stay.
+// Compaction configures when a topic's queues are compacted, and how long tombstones are retained.
 type Compaction struct {
-	DirtyRatio        float64 // part of a queue's bytes that makes it worth it
+	DirtyRatio        float64 // uncompacted fraction of a queue that triggers compaction
 	MinLagMs          int64
 	MaxLagMs          int64
 	DeleteRetentionMs int64
 }
 
-// CompressionLevels say how hard each codec tries, in Kafka's numbers (KIP-390); 0 is a codec's default, too.
+// CompressionLevels are the compression levels of each codec, in Kafka's scale (KIP-390). 0 also selects a codec's
+// default.
 type CompressionLevels struct{ Gzip, LZ4, Zstd int32 }
 
-// CompressionLevel is that of the codec in which batches are stored.
+// CompressionLevel returns the level of the codec used for stored batches.
 func (s *Settings) CompressionLevel() int {
 	switch s.Compression {
 	case "gzip":
@@ -118,8 +119,8 @@ func DefaultSettings() Settings {
 	}
 }
 
-// Settings returns what holds for the topic: its own configs over the node's defaults. It is cheap enough for every
-// request.
+// Settings returns the topic's effective settings: its own configs over the node's defaults. It is cheap enough to call
+// on every request.
 func (t *Topic) Settings(defaults Settings) Settings {
 	s, o := defaults, &t.overrides
 	pick(&s.RetentionMs, o.RetentionMs, o.set, hasRetentionMs)
@@ -135,7 +136,7 @@ func (t *Topic) Settings(defaults Settings) Settings {
 	pick(&s.Levels.LZ4, o.Levels.LZ4, o.set, hasLZ4Level)
 	pick(&s.Levels.Zstd, o.Levels.Zstd, o.set, hasZstdLevel)
 	pick(&s.MessageType, o.MessageType, o.set, hasMessageType)
-	if t.Internal && s.Compact { // a node's default is for topics of users: retries and dead letters may have no keys, and each counts
+	if t.Internal && s.Compact { // the node's default is for user topics: retries and dead letters may lack keys, and all must be kept
 		s.Compact, s.KeepAll = false, false
 	}
 	pick(&s.Compact, o.Compact, o.set, hasCleanupPolicy)
@@ -147,8 +148,8 @@ func (t *Topic) Settings(defaults Settings) Settings {
 	return s
 }
 
-// HeadersAreData says that no header of a Kafka record delays it: the topic itself says that its messages are NORMAL, which those of a topic
-// that says nothing are, too.
+// HeadersAreData reports whether Kafka record headers cannot delay delivery. That requires an explicit
+// message.type=NORMAL, although NORMAL is also the default.
 func (t *Topic) HeadersAreData() bool {
 	return t.overrides.set&hasMessageType != 0 && t.overrides.MessageType == NormalMessages
 }
@@ -186,8 +187,8 @@ func pick[T any](into *T, own T, set, bit uint32) {
 	}
 }
 
-// parseOverrides takes what parses. The controller lets nothing else in, so that what does not parse can only come from a
-// later version; the default then holds.
+// parseOverrides ignores values that do not parse. The controller rejects those, so they can only come from a later
+// version; the default then applies.
 func parseOverrides(configs map[string]string) (o overrides) {
 	number := func(name string, bit uint32, bits int) int64 {
 		text, ok := configs[name]
@@ -238,7 +239,7 @@ func parseOverrides(configs map[string]string) (o overrides) {
 	return o
 }
 
-// ParseCleanupPolicy says what a cleanup.policy has done with old records.
+// ParseCleanupPolicy reports whether a cleanup.policy compacts and whether it deletes.
 func ParseCleanupPolicy(policy string) (compacts, deletes bool) {
 	for item := range strings.SplitSeq(policy, ",") {
 		switch strings.TrimSpace(item) {

@@ -1,34 +1,34 @@
 package image
 
-// Topic is a topic with the homes of its queues. It never changes once it stands in an Image.
+// Topic is a topic with the placement of its queues. It is immutable once it is in an Image.
 type Topic struct {
 	ID   UUID
 	Name string
-	// Alias is the name under which the protocol that can't spell Name knows the topic; "" when both can, or when no
-	// alias was found. See KafkaName and RocketMQName.
+	// Alias is the topic's name in the protocol in which Name is illegal. It is "" if Name is legal in both, or if no
+	// alias was available. See KafkaName and RocketMQName.
 	Alias    string
 	Queues   []Placement // index = Kafka partition
 	Configs  map[string]string
 	Created  int64 // log time, ms
 	Origin   Origin
-	Internal bool // made by the broker for itself: retry, dead letter, trace
+	Internal bool // created by the broker for itself: retry, dead-letter or trace topic
 
 	// Derived when the topic enters an image.
 	overrides overrides
 	onShard   map[ShardID][]int32
 }
 
-// Placement says on which shard a queue is.
+// Placement is the location of a queue on a shard.
 type Placement struct {
 	Shard ShardID
 	// LocalID is the RocketMQ queueId: a topic's queues on one shard are 0..n-1, in partition order.
 	LocalID int32
-	// EpochBase is added to the shard's term to give Kafka's leader epoch, so that it never falls for a topic's name: clients
-	// remember it by that, also when the topic was deleted and made anew.
+	// EpochBase is added to the shard's term to give Kafka's leader epoch, so that the epoch never decreases for a
+	// topic name. Clients cache it by name, even if the topic is deleted and recreated.
 	EpochBase int32
 }
 
-// Origin says by which protocol a topic was made.
+// Origin is the protocol through which a topic was created.
 type Origin uint8
 
 // The origins.
@@ -50,8 +50,7 @@ func (o Origin) String() string {
 	}
 }
 
-// OnShard returns the partitions of the topic that live on a shard, in order: the index is the local id. The caller must
-// not change it.
+// OnShard returns the topic's partitions on a shard, indexed by local id. The caller must not modify the slice.
 func (t *Topic) OnShard(shard ShardID) []int32 { return t.onShard[shard] }
 
 // Partition translates a RocketMQ queue (shard, queueId) to the Kafka partition number.
@@ -66,10 +65,10 @@ func (t *Topic) Partition(shard ShardID, localID int32) (int32, bool) {
 // LeaderEpoch is Kafka's leader epoch of a queue on a shard with this term.
 func (h Placement) LeaderEpoch(term int64) int32 { return h.EpochBase + int32(term) }
 
-// KafkaName is the name Kafka clients know the topic by; false if they can't name it.
+// KafkaName returns the topic's name for Kafka clients, or false if it has no legal one.
 func (t *Topic) KafkaName() (string, bool) { return t.spelled(KafkaLegal) }
 
-// RocketMQName is the name RocketMQ clients know the topic by; false if they can't name it.
+// RocketMQName returns the topic's name for RocketMQ clients, or false if it has no legal one.
 func (t *Topic) RocketMQName() (string, bool) { return t.spelled(RocketMQLegal) }
 
 func (t *Topic) spelled(legal func(string) bool) (string, bool) {
@@ -83,7 +82,7 @@ func (t *Topic) spelled(legal func(string) bool) (string, bool) {
 	}
 }
 
-// derive returns a copy that holds what lookups need besides the record's own fields.
+// derive returns a copy with the derived fields for lookups filled in.
 func (t *Topic) derive() *Topic {
 	c := *t
 	c.overrides = parseOverrides(t.Configs)

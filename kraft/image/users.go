@@ -9,18 +9,19 @@ import (
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )
 
-// User is somebody who can log in, of either protocol. Without a credential there is no user.
+// User is an account that can authenticate with either protocol. A user has at least one credential.
 type User struct {
 	Name string
-	// Credentials has what is kept of the user's passwords, at most one for each mechanism, by mechanism.
+	// Credentials holds the user's SCRAM credentials, at most one per mechanism, sorted by mechanism.
 	Credentials []scram.Credential
-	// Password is the password itself, encrypted by a key that the metadata does not have (package passwords). Empty: it is not kept.
+	// Password is the password, encrypted with a key that is not in the metadata (package passwords). It is empty if it
+	// is not stored.
 	Password scram.Secret
-	// Disabled keeps the user from logging in and from signing.
+	// Disabled prevents the user from authenticating and from signing requests.
 	Disabled bool
 }
 
-// Bounds of a credential.
+// Limits of a credential.
 const (
 	MaxSaltBytes   = 1024
 	maxKeyBytes    = 64
@@ -29,7 +30,7 @@ const (
 	MaxPasswordBytes = 5 << 10
 )
 
-// Credential finds what is kept for a mechanism.
+// Credential returns the user's credential for a mechanism.
 func (u *User) Credential(m scram.Mechanism) (scram.Credential, bool) {
 	for _, c := range u.Credentials {
 		if c.Mechanism == m {
@@ -42,7 +43,7 @@ func (u *User) Credential(m scram.Mechanism) (scram.Credential, bool) {
 // User finds a user by name.
 func (i *Image) User(name string) (*User, bool) { return i.users.Get(ordered.String(name)) }
 
-// LoginCredential finds what a user logs in by with a mechanism. One who is disabled has none.
+// LoginCredential returns the credential with which a user authenticates for a mechanism. A disabled user has none.
 func (i *Image) LoginCredential(name string, m scram.Mechanism) (scram.Credential, bool) {
 	if u, ok := i.User(name); ok && !u.Disabled {
 		return u.Credential(m)
@@ -56,7 +57,7 @@ func (i *Image) Users() iter.Seq[*User] { return i.users.Values() }
 // RemoveUser removes a user.
 func RemoveUser(name string) Removal { return Removal{KindUser, name} }
 
-// Kind says what the record is about.
+// Kind implements Record.
 func (*User) Kind() Kind { return KindUser }
 
 func (u *User) key() []byte { return []byte(u.Name) }

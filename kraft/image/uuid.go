@@ -6,17 +6,17 @@ import (
 	"fmt"
 )
 
-// UUID is a 16-byte id: of a topic, a shard, a directory, an incarnation.
+// UUID is the 16-byte id of a topic, shard, directory or incarnation.
 type UUID = [16]byte
 
-// ErrBadUUID says that a text is no id in Kafka's spelling.
-var ErrBadUUID = errors.New("not an id: 22 characters of unpadded URL-safe base64 are wanted")
+// ErrBadUUID means that a string is not an id in Kafka's format.
+var ErrBadUUID = errors.New("invalid id: expected 22 characters of unpadded URL-safe base64")
 
 // FormatUUID writes an id as Kafka does: 22 characters of URL-safe base64 without padding
 // (org.apache.kafka.common.Uuid).
 func FormatUUID(id UUID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// ParseUUID reads what FormatUUID wrote.
+// ParseUUID parses the output of FormatUUID.
 func ParseUUID(text string) (id UUID, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) != len(id) {

@@ -1,10 +1,11 @@
-// Package leader has the leader of a shard do something for other nodes, or tell them something: requests find it wherever it is.
+// Package leader routes requests to the leader of a shard, on whichever node it runs.
 //
-//	services := leader.New(node, call)                            // one of a node; call reaches the other nodes
-//	count := leader.Provide(services, "count", countHere)         // every node does this for shards that it leads
-//	answer, err := count.Ask(ctx, shard, &request)                // and every node can ask for it
+//	services := leader.New(id, img, call)                 // one per node; call reaches the other nodes
+//	count := leader.Provide(services, "count", countHere) // every node serves this for the shards that it leads
+//	response, err := count.Call(ctx, shard, &request)     // and every node can call it
 //
-// Requests and answers travel as JSON. What a service must know of its caller's metadata, it waits for by itself.
+// Requests and responses are encoded as JSON. A service that depends on its caller's metadata must wait for that
+// metadata itself.
 package leader
 
 import (
@@ -18,13 +19,13 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// ErrNone says that no leader of a shard is known or in reach.
+// ErrNone means that a shard has no known or reachable leader.
 var ErrNone = errors.New("no leader is known")
 
-// Call has another node's Services answer a message, by Serve.
+// Call sends a message to another node, whose Services handle it with Serve.
 type Call func(ctx context.Context, to image.NodeID, message []byte) ([]byte, error)
 
-// Services are what a node does for others. They are safe for concurrent use.
+// Services is a node's registry of shard leader services. It is safe for concurrent use.
 type Services struct {
 	id    image.NodeID
 	image func() *image.Image
@@ -34,48 +35,49 @@ type Services struct {
 	services map[string]func(ctx context.Context, shard image.ShardID, request []byte) ([]byte, error) // guarded by mu
 }
 
-// New returns the services of a node. Without call there is no other node.
+// New returns the services of a node. call is nil if there are no other nodes.
 func New(id image.NodeID, img func() *image.Image, call Call) *Services {
 	return &Services{id: id, image: img, call: call, services: map[string]func(context.Context, image.ShardID, []byte) ([]byte, error){}}
 }
 
-// message is a request as it goes to another node.
+// message is the wire form of a request.
 type message struct {
 	Service string          `json:"service"`
 	Shard   image.ShardID   `json:"shard"`
 	Request json.RawMessage `json:"request"`
 }
 
-// Serve answers another node's message.
+// Serve handles a message from another node.
 func (s *Services) Serve(ctx context.Context, encoded []byte) ([]byte, error) {
 	var m message
 	if err := json.Unmarshal(encoded, &m); err != nil {
-		return nil, fmt.Errorf("a request to the leader of a shard: %w", err)
+		return nil, fmt.Errorf("decoding shard leader request: %w", err)
 	}
 	s.mu.RLock()
 	serve, ok := s.services[m.Service]
 	s.mu.RUnlock()
 	if !ok {
-		return nil, fmt.Errorf("this node has no service %.100q", m.Service)
+		return nil, fmt.Errorf("unknown service %.100q", m.Service)
 	}
 	return serve(ctx, m.Shard, m.Request)
 }
 
-// Service is one of them: it answers Requests.
+// Service is one named service with its request and response types.
 type Service[Request, Answer any] struct {
 	all  *Services
 	name string
 	here func(ctx context.Context, shard image.ShardID, r *Request) (Answer, error)
 }
 
-// Provide adds a service. Here answers where this node leads the shard, or has a replica if AskAny is used; it has to find out whether it does.
+// Provide registers a service. The handler runs on the shard's leader, or on any replica if CallAny is used. It must
+// itself verify that its node has that role.
 func Provide[Request, Answer any](all *Services, name string, here func(ctx context.Context, shard image.ShardID, r *Request) (Answer, error)) *Service[Request, Answer] {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.services[name] = func(ctx context.Context, shard image.ShardID, encoded []byte) ([]byte, error) {
 		var r Request
 		if err := json.Unmarshal(encoded, &r); err != nil {
-			return nil, fmt.Errorf("a request for %s: %w", name, err)
+			return nil, fmt.Errorf("decoding %s request: %w", name, err)
 		}
 		answer, err := here(ctx, shard, &r)
 		if err != nil {
@@ -86,7 +88,7 @@ func Provide[Request, Answer any](all *Services, name string, here func(ctx cont
 	return &Service[Request, Answer]{all, name, here}
 }
 
-// Ask has the leader of a shard answer, as the metadata know it. It does not look for another one if that is gone.
+// Call sends a request to the shard's leader according to the metadata. It does not retry at another node.
 func (s *Service[Request, Answer]) Ask(ctx context.Context, id image.ShardID, r *Request) (answer Answer, err error) {
 	shard, ok := s.all.image().Shard(id)
 	if !ok || shard.Leader == image.NoNode {
@@ -95,11 +97,11 @@ func (s *Service[Request, Answer]) Ask(ctx context.Context, id image.ShardID, r 
 	return s.at(ctx, shard.Leader, id, r)
 }
 
-// AskAny has the leader of a shard answer or, if that does not in time, another node with a replica.
+// CallAny sends a request to the shard's leader and, after a failure or timeout, to each other replica in turn.
 func (s *Service[Request, Answer]) AskAny(ctx context.Context, id image.ShardID, each time.Duration, r *Request) (answer Answer, err error) {
 	shard, ok := s.all.image().Shard(id)
 	if !ok {
-		return answer, fmt.Errorf("%w: there is no shard %d", ErrNone, id)
+		return answer, fmt.Errorf("%w: shard %d does not exist", ErrNone, id)
 	}
 	nodes := []image.NodeID{shard.Leader}
 	for _, replica := range shard.Replicas {
@@ -125,13 +127,13 @@ func (s *Service[Request, Answer]) AskAny(ctx context.Context, id image.ShardID,
 	return answer, err
 }
 
-// at has a node answer, which may be this one.
+// callNode sends a request to a node, which may be this one.
 func (s *Service[Request, Answer]) at(ctx context.Context, node image.NodeID, shard image.ShardID, r *Request) (answer Answer, err error) {
 	switch {
 	case node == s.all.id:
 		return s.here(ctx, shard, r)
 	case s.all.call == nil:
-		return answer, fmt.Errorf("%w: node %d is to lead shard %d, and this node is alone", ErrNone, node, shard)
+		return answer, fmt.Errorf("%w: node %d leads shard %d, but this node has no peers", ErrNone, node, shard)
 	}
 	request, err := json.Marshal(r)
 	if err != nil {
@@ -143,7 +145,7 @@ func (s *Service[Request, Answer]) at(ctx context.Context, node image.NodeID, sh
 	}
 	response, err := s.all.call(ctx, node, encoded)
 	if err != nil {
-		return answer, fmt.Errorf("node %d, asked about shard %d: %w", node, shard, err)
+		return answer, fmt.Errorf("request to node %d for shard %d: %w", node, shard, err)
 	}
 	return answer, json.Unmarshal(response, &answer)
 }

@@ -14,7 +14,8 @@ import (
 
 type question struct{ Number int }
 
-// world has three nodes. Node 1 leads shard 1, nobody shard 2, and node 3 is out of reach, as its leadership of shard 3 shows.
+// testCluster has three nodes. Node 1 leads shard 1, shard 2 has no leader, and shard 3 is led by node 3, which is
+// unreachable.
 type world struct {
 	nodes map[image.NodeID]*Services
 	asks  map[image.NodeID]*Service[question, string]
@@ -46,7 +47,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// TestAsk: wherever a request is made, the leader answers it. AskAny is content with another replica.
+// The leader handles a request from any node. CallAny falls back to another replica.
 func TestAsk(t *testing.T) {
 	w := newWorld(t)
 	for _, tt := range []struct {
@@ -81,7 +82,7 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// TestBadMessages: what makes no sense is an error, and so is a service that another version has.
+// A malformed message or an unknown service is an error.
 func TestBadMessages(t *testing.T) {
 	w := newWorld(t)
 	for _, message := range []string{"", "{", `{"service":"halve","shard":1,"request":{}}`, `{"service":"double","shard":1,"request":[]}`, `{"service":"double","shard":1}`} {
@@ -91,7 +92,7 @@ func TestBadMessages(t *testing.T) {
 	}
 }
 
-// TestAlone: a node without others answers for what it leads.
+// A node without peers serves the shards that it leads.
 func TestAlone(t *testing.T) {
 	w := newWorld(t)
 	alone := New(1, w.nodes[1].image, nil)

@@ -13,13 +13,13 @@ type step struct {
 	from, to *node
 }
 
-// scope says what may be changed: a shard's replica on a node or, for image.NoNode, its preferred leader.
+// scope reports whether a step may change a shard's replica on a node or, for image.NoNode, its preferred leader.
 type scope func(*shard, image.NodeID) bool
 
 // unpinned is the balancer's scope.
 func unpinned(s *shard, _ image.NodeID) bool { return !s.Pinned }
 
-// planned is the scope of what the required moves are about to change.
+// planned limits steps to the replicas and leaders that the required moves are about to change.
 func planned(s *shard, replica image.NodeID) bool {
 	if replica == image.NoNode {
 		return s.reason != "" && (!s.Pinned || s.Nodes[0] != s.from[0])

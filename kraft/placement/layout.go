@@ -84,7 +84,7 @@ func (l *layout) rackMates(s *shard, n *node, ignored image.NodeID) (mates int) 
 	return mates
 }
 
-// rackGain is by how many the pairs of replicas that share a rack decrease if a replica moves.
+// rackGain is the decrease in the number of replica pairs that share a rack if a replica moves.
 func (l *layout) rackGain(s *shard, from, to *node) int {
 	return l.rackMates(s, from, from.ID) - l.rackMates(s, to, from.ID)
 }

@@ -1,5 +1,5 @@
 // Package placement is the policy that decides which nodes hold the replicas of each shard. [Plan] is a pure function,
-// and every path that places replicas without an operator's explicit assignment uses it: founding a cluster, adding,
+// and every path that places replicas without an operator's explicit assignment uses it: bootstrapping, adding,
 // draining and removing nodes, raising the replication factor, and balancing.
 //
 // The criteria, in order of priority:
@@ -27,7 +27,7 @@ type Cluster struct {
 	// Nodes are the nodes that may keep replicas, in ascending order. Replicas on any other node are moved away.
 	Nodes  []Node
 	Shards []Shard
-	// MinShards is the number of shards that the cluster should have at least.
+	// MinShards is the minimum number of shards in the cluster.
 	MinShards int
 	// ReplicationFactor is the configured number of replicas; see [Replicas]. With 0, every shard keeps its number.
 	ReplicationFactor int

@@ -5,7 +5,7 @@ import "github.com/duolog/duolog/kraft/image"
 // Request and Report are the placement API between duolog's tools and any node. They travel as JSON, in a tagged field
 // of Kafka's reassignment requests.
 
-// Operation is a change that a Request asks for.
+// Operation is the change that a Request makes.
 type Operation string
 
 // The operations.
@@ -16,7 +16,7 @@ const (
 	Unpin       Operation = "unpin"     // let the balancer move all shards again
 )
 
-// Request asks for an operation. The response is a Report of the state after it.
+// Request specifies an operation. The response is a Report of the resulting state.
 type Request struct {
 	Operation Operation    `json:"operation"`
 	Node      image.NodeID `json:"node"`
@@ -47,8 +47,8 @@ type NodeReport struct {
 	Leaders  int          `json:"leaders"` // shards of which it is the preferred leader
 	Bytes    int64        `json:"bytes"`
 	Drained  bool         `json:"drained"`
-	// CanStop is true when the cluster and its clients no longer depend on this drained node. Until then, Waiting says
-	// what the drain is waiting for, and Blocked that it needs the operator.
+	// CanStop is true when the cluster and its clients no longer depend on this drained node. Until then, Waiting
+	// describes what the drain is waiting for, and Blocked means that the operator must intervene.
 	CanStop bool   `json:"canStop"`
 	Waiting string `json:"waiting,omitempty"`
 	Blocked bool   `json:"blocked,omitempty"`

@@ -13,7 +13,7 @@ func (l *layout) require(minShards, factor int) (moves []Move) {
 	for _, s := range l.shards {
 		want := len(s.Nodes)
 		switch {
-		case want < usual && (!s.Pinned || want == 1): // no operator's choice is worth a shard without redundancy
+		case want < usual && (!s.Pinned || want == 1): // even a pinned shard must not stay without redundancy
 			want = usual
 		case factor > 0 && want > factor && want > len(l.nodes): // the factor was lowered so that the cluster can shrink
 			want = Replicas(factor, want)

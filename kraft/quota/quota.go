@@ -1,8 +1,10 @@
-// Package quota says how long clients have to wait, so that they take no more of a node than the metadata's quotas allow.
+// Package quota computes how long clients are throttled, so that their usage of a node stays within the quotas in the
+// metadata.
 //
 //	wait := limits.Take(img, quota.Client{User: "alice", ID: "billing"}, controller.ProducerByteRate, 4096)
 //
-// Each node counts for itself, as with Apache Kafka. A client that has taken little may take more for a while: what counts is the mean of the window.
+// Each node enforces quotas independently, as in Apache Kafka. The limit applies to the mean rate over a window, so a
+// client with low recent usage can burst.
 package quota
 
 import (
@@ -17,47 +19,47 @@ import (
 )
 
 const (
-	// window is the time over which the mean is taken, as Apache Kafka's by default (quota.window.num, quota.window.size.seconds).
+	// window is the averaging window, equal to Apache Kafka's default (quota.window.num, quota.window.size.seconds).
 	window = 10 * time.Second
-	// MaxWait is the longest that a client has to wait at once: longer, and it takes the node for dead.
+	// MaxWait is the maximum single throttle time. After a longer one, a client would consider the node dead.
 	MaxWait = 20 * time.Second
-	// maxDebt bounds for how long a client is slowed after it has stopped taking too much.
+	// maxDebt limits how long a client stays throttled after it stops exceeding its quota.
 	maxDebt = 10 * time.Minute
-	// maxAccounts bounds what is kept. Clients may call themselves whatever they like.
+	// maxAccounts limits the tracked accounts, because clients choose their ids freely.
 	maxAccounts = 100_000
 )
 
-// Client is who takes something.
+// Client identifies a client for quota purposes.
 type Client struct {
 	User, ID string
-	NoID     bool // its protocol has no client ids, so quotas of those, and their default, don't count
+	NoID     bool // the protocol has no client ids, so client id quotas and their default do not apply
 }
 
-// account is who shares a limit.
+// account identifies the clients that share a limit.
 type account struct {
 	limit   string
-	entity  image.QuotaEntity // with the client's names in place of image.AllOthers
+	entity  image.QuotaEntity // with the client's names in place of image.DefaultQuota
 	address netip.Addr
 }
 
-// Limits count what clients take. The zero value is ready, and safe for concurrent use.
+// Limits tracks client usage. The zero value is ready to use and safe for concurrent use.
 type Limits struct {
 	Now func() time.Time // default time.Now
-	// Waits counts who has to wait, by the name of the limit; nil: nobody counts.
+	// Waits counts throttled requests by limit name; may be nil.
 	Waits *metrics.CounterFamily
 
 	mu   sync.Mutex
 	paid map[account]balance
 }
 
-// balance is until when what an account has taken would last at a rate. One that lies a window back has taken nothing.
+// balance is the time at which an account's usage is paid off at a rate. A time at least one window ago means no usage.
 type balance struct {
 	until time.Time
 	rate  float64
 }
 
-// find is the quota that counts for a client, and who shares it: the first that there is, of its user and client id, of its user, and of its client id,
-// each time its own before that of all others (DefaultQuotaCallback).
+// find returns the quota that applies to a client, and the account that shares it. It uses the first that exists of:
+// user and client id, user, client id. A specific name takes precedence over the default (DefaultQuotaCallback).
 func find(img *image.Image, c Client, limit string) (rate float64, of account, ok bool) {
 	name := func(own bool, name string) image.QuotaName {
 		if own {
@@ -92,7 +94,7 @@ func find(img *image.Image, c Client, limit string) (rate float64, of account, o
 	return 0, of, false
 }
 
-// Take counts what a client takes, and says how long it has to wait for more.
+// Take records a client's usage and returns its throttle time.
 func (l *Limits) Take(img *image.Image, c Client, limit string, amount float64) time.Duration {
 	if !img.HasQuotas() {
 		return 0
@@ -104,7 +106,7 @@ func (l *Limits) Take(img *image.Image, c Client, limit string, amount float64) 
 	return l.take(of, rate, amount)
 }
 
-// Connect counts a connection of an address.
+// Connect records a connection from an address and returns its throttle time.
 func (l *Limits) Connect(img *image.Image, from netip.Addr) time.Duration {
 	if !img.HasQuotas() {
 		return 0
@@ -141,7 +143,7 @@ func (l *Limits) take(a account, rate, amount float64) time.Duration {
 			clear(l.paid)
 		}
 	}
-	// What was taken is counted at the present rate, so a changed quota holds at once.
+	// Past usage is re-evaluated at the current rate, so a changed quota applies immediately.
 	idle, taken := at.Add(-window), amount
 	if b := l.paid[a]; b.until.After(idle) {
 		taken += b.until.Sub(idle).Seconds() * b.rate

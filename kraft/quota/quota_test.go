@@ -28,10 +28,10 @@ func produces(user, client image.QuotaName, rate float64) *image.Quota {
 	return &image.Quota{Entity: image.QuotaEntity{User: user, ClientID: client}, Limits: map[string]float64{controller.ProducerByteRate: rate}}
 }
 
-// TestWhoseQuotaCounts: the closer one does, and those who share it wait for each other.
+// The most specific quota applies, and clients that share it are throttled together.
 func TestWhoseQuotaCounts(t *testing.T) {
 	own, others := image.QuotaOf, image.AllOthers
-	all := []*image.Quota{ // in the order in which they count for alice and billing
+	all := []*image.Quota{ // in order of precedence for alice and billing
 		produces(own("alice"), own("billing"), 1), produces(own("alice"), others, 2), produces(own("alice"), "", 3),
 		produces(others, own("billing"), 4), produces(others, others, 5), produces(others, "", 6), produces("", own("billing"), 7), produces("", others, 8),
 	}
@@ -54,7 +54,7 @@ func TestWhoseQuotaCounts(t *testing.T) {
 	}
 }
 
-// TestTakingMoreThanAllowed: after a window's worth, clients wait as long as it takes to come down to the limit.
+// After a window's worth of usage, a client is throttled until its mean rate is back at the limit.
 func TestTakingMoreThanAllowed(t *testing.T) {
 	now := time.Unix(1000, 0)
 	registry := metrics.New()
@@ -83,7 +83,7 @@ func TestTakingMoreThanAllowed(t *testing.T) {
 	}
 }
 
-// TestConnectionsOfAnAddress: each address has its own count, also by the default.
+// Each address is counted separately, even under the default quota.
 func TestConnectionsOfAnAddress(t *testing.T) {
 	now := time.Unix(1000, 0)
 	l := Limits{Now: func() time.Time { return now }}

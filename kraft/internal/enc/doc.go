@@ -1,9 +1,9 @@
-// Package enc writes and reads the fields of metadata records and commands: unsigned and zigzag varints (LEB128, as
-// encoding/binary), strings and byte strings behind their length, 16-byte ids as they are.
+// Package enc encodes and decodes the fields of metadata records and commands: unsigned and zigzag varints (LEB128, as
+// in encoding/binary), length-prefixed strings, and raw 16-byte ids.
 //
-// A Reader remembers its first error and returns zero values from then on, so that a decoder reads straight through and
-// asks once, at the end, by Close, which also refuses bytes left over. Every length and count is checked against what is
-// left before anything is allocated.
+// A Reader keeps its first error and returns zero values from then on, so that a decoder reads all fields and checks
+// once, with Close, which also rejects trailing bytes. Every length and count is checked against the remaining input
+// before anything is allocated.
 //
 //	w := enc.Writer{}
 //	w.String("orders")

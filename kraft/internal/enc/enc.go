@@ -7,17 +7,17 @@ import (
 	"math"
 )
 
-// Errors of a Reader; they come wrapped with the field's position.
+// Errors of a Reader. They are wrapped with the field's position.
 var (
 	ErrShort    = errors.New("the encoding ends in the middle of a field")
 	ErrTrailing = errors.New("the encoding has bytes after its last field")
-	ErrRange    = errors.New("a field of the encoding is outside its bounds")
+	ErrRange    = errors.New("a field of the encoding is out of range")
 )
 
-// Writer gathers fields. The zero Writer is empty.
+// Writer encodes fields into a buffer. The zero Writer is empty.
 type Writer struct{ buf []byte }
 
-// Bytes returns what was written; the Writer must not be used afterwards.
+// Bytes returns the encoded bytes. The Writer must not be used afterwards.
 func (w *Writer) Bytes() []byte { return w.buf }
 
 // Uint writes an unsigned varint.
@@ -52,7 +52,7 @@ func (w *Writer) Optional(s *string) {
 	}
 }
 
-// Reader takes fields off a byte string that it does not keep: strings are copies.
+// Reader decodes fields from a byte slice. Decoded strings are copies and do not alias it.
 type Reader struct {
 	buf []byte
 	at  int
@@ -157,8 +157,8 @@ func (r *Reader) Optional(limit int) *string {
 	return &s
 }
 
-// Count reads the number of elements of a list, each of which takes at least one byte, so that a count beyond what is
-// left is refused before the list is allocated.
+// Count reads the length of a list. Each element takes at least one byte, so a count above the remaining bytes is
+// rejected before the list is allocated.
 func (r *Reader) Count(limit int) int {
 	n := r.Uint(uint64(limit))
 	if r.err == nil && n > uint64(r.Left()) {

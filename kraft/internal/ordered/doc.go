@@ -1,8 +1,8 @@
-// Package ordered is a persistent sorted map: setting or deleting a key returns a new map and leaves the old one as it
-// was, at the price of copying the path to the key (about log2 n nodes), so that an image of ten thousand topics is
-// changed in about a microsecond and its readers never see the change.
+// Package ordered is a persistent sorted map: setting or deleting a key returns a new map and leaves the old one
+// unchanged, at the cost of copying the path to the key (about log2 n nodes). An image of 10,000 topics is therefore
+// updated in about a microsecond, without affecting its readers.
 //
-// A Map is a value; the zero Map is empty and ready. It never changes, so any number of goroutines may read it.
+// A Map is a value, and the zero Map is empty and ready to use. It is immutable and safe for concurrent reads.
 //
 //	var m ordered.Map[ordered.String, int]
 //	m = m.Set("b", 2).Set("a", 1)
@@ -10,5 +10,5 @@
 //	for k, v := range m.All() { … } // a, then b
 //	for k, v := range m.From("b") { … } // b and all above
 //
-// It is no general container: there is no bulk building, no merging and no snapshot difference.
+// It is not a general-purpose container: it has no bulk loading and no merging.
 package ordered

@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Key is what a map can be sorted by.
+// Key is the constraint for ordered map keys.
 type Key[K any] interface{ Compare(K) int }
 
-// String is a text key.
+// String is a string key.
 type String string
 
 // Compare orders by bytes.
 func (s String) Compare(t String) int { return strings.Compare(string(s), string(t)) }
 
-// Int is a number key.
+// Int is an integer key.
 type Int int32
 
 // Compare orders by value.
@@ -28,10 +28,10 @@ type UUID [16]byte
 // Compare orders by bytes.
 func (u UUID) Compare(v UUID) int { return bytes.Compare(u[:], v[:]) }
 
-// Map is an immutable sorted map, an AVL tree inside. The zero value is empty.
+// Map is an immutable sorted map, implemented as an AVL tree. The zero value is empty.
 type Map[K Key[K], V any] struct{ root *node[K, V] }
 
-// node is a subtree. It never changes after it was made.
+// node is an immutable subtree.
 //
 // Invariant: the heights of left and right differ by at most one.
 type node[K Key[K], V any] struct {
@@ -105,9 +105,9 @@ func (m Map[K, V]) Values() iter.Seq[V] {
 	}
 }
 
-// Changes yields what two maps do not have in common, in key order: the value before and the one after, the zero value where a key is
-// missing. Subtrees that both maps share are passed over, so that of a map and one that was made from it in a few steps only the paths
-// to what changed are looked at.
+// Changes yields the old and new value of each key that differs between two maps, in key order, with the zero value for
+// a missing key. It skips shared subtrees, so for a map derived from the other in a few steps it visits only the paths
+// to the changes.
 func Changes[K Key[K], V comparable](before, after Map[K, V]) iter.Seq2[V, V] {
 	return func(yield func(V, V) bool) {
 		var none V
@@ -143,7 +143,7 @@ func Changes[K Key[K], V comparable](before, after Map[K, V]) iter.Seq2[V, V] {
 	}
 }
 
-// compareEnds compares the keys of two nodes; one that is missing comes after all others.
+// compareEnds compares the keys of two nodes. A nil node sorts last.
 func compareEnds[K Key[K], V any](a, b *node[K, V]) int {
 	switch {
 	case a == nil:
@@ -155,10 +155,10 @@ func compareEnds[K Key[K], V any](a, b *node[K, V]) int {
 	}
 }
 
-// tail is what a walk in key order has yet to visit, the next part last. None of its parts is empty.
+// tail is the stack of parts that an in-order walk has yet to visit, with the next part last. No part is empty.
 type tail[K Key[K], V any] struct{ parts []part[K, V] }
 
-// part is a whole subtree, or only the key and value at its top.
+// part is a whole subtree, or only the key and value at its root.
 type part[K Key[K], V any] struct {
 	tree *node[K, V]
 	only bool
@@ -184,7 +184,7 @@ func (t *tail[K, V]) add(tree *node[K, V], only bool) {
 	}
 }
 
-// next is the next part, one without a tree at the end.
+// next returns the next part, or a part without a tree at the end.
 func (t *tail[K, V]) next() (p part[K, V]) {
 	if len(t.parts) > 0 {
 		p = t.parts[len(t.parts)-1]
@@ -194,7 +194,7 @@ func (t *tail[K, V]) next() (p part[K, V]) {
 
 func (t *tail[K, V]) drop() { t.parts = t.parts[:len(t.parts)-1] }
 
-// open puts in the place of a subtree what it is made of.
+// open replaces the next subtree with its left child, root and right child.
 func (t *tail[K, V]) open() {
 	top := t.next().tree
 	t.drop()
@@ -231,7 +231,7 @@ func (n *node[K, V]) set(key K, value V) *node[K, V] {
 	}
 }
 
-// delete removes a key that is there.
+// delete removes a key that must exist.
 func (n *node[K, V]) delete(key K) *node[K, V] {
 	switch c := key.Compare(n.key); {
 	case c < 0:
@@ -269,7 +269,7 @@ func (n *node[K, V]) walkFrom(start K, yield func(K, V) bool) bool {
 	return n.left.walkFrom(start, yield) && yield(n.key, n.value) && n.right.walk(yield)
 }
 
-// join makes a node of two subtrees that are in balance.
+// join builds a node from two balanced subtrees.
 func join[K Key[K], V any](left *node[K, V], key K, value V, right *node[K, V]) *node[K, V] {
 	return &node[K, V]{
 		key: key, value: value, left: left, right: right,
@@ -278,7 +278,7 @@ func join[K Key[K], V any](left *node[K, V], key K, value V, right *node[K, V]) 
 	}
 }
 
-// balance makes a node of two subtrees whose heights differ by at most two.
+// balance builds a balanced node from two subtrees whose heights differ by at most two.
 func balance[K Key[K], V any](left *node[K, V], key K, value V, right *node[K, V]) *node[K, V] {
 	switch d := left.tall() - right.tall(); {
 	case d > 1 && left.left.tall() >= left.right.tall():

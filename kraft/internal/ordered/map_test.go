@@ -115,7 +115,7 @@ func BenchmarkSet(b *testing.B) {
 	}
 }
 
-// TestChanges compares Changes of random pairs of versions with what built-in maps say.
+// TestChanges compares Changes on random pairs of versions with the difference of built-in maps.
 func TestChanges(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	type version struct {
@@ -164,7 +164,7 @@ func (c counted) Compare(d counted) int {
 	return int(c - d)
 }
 
-// TestChangesPassOverWhatIsShared: a change in a large map is found by few steps, wherever it is.
+// Any change in a large map is found with few comparisons.
 func TestChangesPassOverWhatIsShared(t *testing.T) {
 	const size = 1 << 16
 	var m Map[counted, int]
