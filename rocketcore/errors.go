@@ -48,10 +48,10 @@ var (
 	ErrNotLeader = state.ErrNotLeader
 	// ErrNoMajority means that a majority of the shard's replicas is unreachable. It wraps ErrNotLeader. Nothing was
 	// stored.
-	ErrNoMajority error = &majorityError{ErrNotLeader, "in-sync replicas not enough: a majority of this partition's replicas is unreachable; start their nodes (duolog doctor lists them)"}
+	ErrNoMajority error = &majorityError{ErrNotLeader, "in-sync replicas not enough: a majority of this partition's nodes are unreachable; start them (duolog doctor lists them)"}
 	// ErrMajorityLost means that the majority became unreachable after this replica wrote the command. It wraps
 	// ErrUnknownOutcome.
-	ErrMajorityLost error = &majorityError{ErrUnknownOutcome, "in-sync replicas not enough: a majority of this partition's replicas became unreachable during the write, so it may or may not be stored; start their nodes (duolog doctor lists them)"}
+	ErrMajorityLost error = &majorityError{ErrUnknownOutcome, "in-sync replicas not enough: a majority of this partition's nodes became unreachable during the write, so it may or may not be stored; start them (duolog doctor lists them)"}
 	// ErrUnknownOutcome means that this replica cannot determine whether the command was stored.
 	ErrUnknownOutcome = errors.New("the command's outcome is unknown: it may or may not be stored")
 	// ErrCorrupt means that data on disk differs from the data written. The error names the file and byte offset.
