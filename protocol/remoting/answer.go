@@ -7,62 +7,65 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// A Handler gives requests their meaning. Its methods are called by many connections at once.
+// A Handler processes requests. Its methods are called concurrently by many connections.
 type Handler interface {
-	// Handle starts a request and says how it is answered. It is called by the goroutine that reads the connection, in
-	// the order in which the requests came: it must not wait for anything. What takes time goes into the Answer.
+	// Handle starts a request and returns its Result. The connection's read goroutine calls it in arrival order, so it
+	// must not block. Slow work belongs in a deferred Result.
 	Handle(r *Request) Answer
-	// Closed is called once for a connection, after the last of its requests has ended.
+	// Closed is called once per connection, after its last request has finished.
 	Closed(c *Conn)
 }
 
-// Request is a command that asks for something, and the connection by which it came.
+// Request is a request command and the connection on which it arrived.
 type Request struct {
 	*Command
 	Conn  *Conn
 	began time.Time
 
-	// While the answer is waited for.
+	// Set while the response is pending.
 	answer Answer
 	frame  wire.Frame
-	made   bool // answer.wait has returned
+	made   bool // result.wait has returned
 
-	wire.Spending // where its time went; handlers add what they know
+	wire.Spending // request timing; handlers add their own phases
 }
 
-// Answer says how a request is answered: at once, after a wait, or not at all. The zero value is no answer.
+// Result specifies how a request completes: with an immediate response, a deferred response, or no response (the zero
+// value).
 type Answer struct {
 	now   *Command
 	wait  func(ctx context.Context) *Command
-	event Event // what wait waits for, if that is known
+	event Event // the event that wait blocks on, if known
 	held  bool
 	reuse bool
 }
 
-// Reply is an answer that is ready.
+// Reply returns a Result with an immediate response.
 func Reply(c *Command) Answer { return Answer{now: c} }
 
-// Deferred is an answer that needs waiting for. f runs on a goroutine of its own, but see After; its context ends when the connection
-// does, after which the command it returns is dropped. If it returns nil there is no answer.
+// Deferred returns a Result whose response is produced by f. f runs on its own goroutine (but see After). Its context
+// is canceled when the connection closes, and the response is then dropped. If f returns nil, no response is sent.
 func Deferred(f func(ctx context.Context) *Command) Answer { return Answer{wait: f} }
 
-// After says what a Deferred answer waits for, so that no goroutine has to. Its function is called when that has happened, or the connection has ended.
+// After sets the event that a Deferred result waits for, so that no goroutine has to block. The result's function is
+// called when the event has occurred or the connection has closed.
 func (a Answer) After(e Event) Answer {
 	a.event = e
 	return a
 }
 
-// ReuseRequest says that nothing keeps the request's Body or Fields once the answer is made, so that their memory can be used again.
+// ReuseRequest declares that the request's Body and Fields are not retained after the response is built, so their
+// memory can be reused.
 func (a Answer) ReuseRequest() Answer {
 	a.reuse = true
 	return a
 }
 
-// Hold is Deferred for pulls that may be held until messages arrive. They have a bound of their own, since there may be many. f should also end when
-// the connection is Draining. The request's frame is released before f runs: f must not use the Body.
+// Hold is Deferred for long-polling pulls. These have a separate limit because there can be many. f should also return
+// when the connection is Draining. The request's frame is released before f runs, so f must not use the Body.
 func Hold(f func(ctx context.Context) *Command) Answer { return Answer{wait: f, held: true} }
 
-// Then does something before an answer leaves, and may wait. It needs nothing of the request's frame.
+// Then calls do before the response is sent. do may block and must not depend on the request's frame.
 func (a Answer) Then(do func(ctx context.Context, c *Command)) Answer {
 	before := a
 	a.now, a.event = nil, nil
@@ -74,7 +77,7 @@ func (a Answer) Then(do func(ctx context.Context, c *Command)) Answer {
 	return a
 }
 
-// Await returns the answer to a request that came by no connection of this node.
+// Await blocks until the response is ready. It is for requests that did not arrive on a connection of this node.
 func (a Answer) Await(ctx context.Context) *Command {
 	if a.wait != nil {
 		return a.wait(ctx)

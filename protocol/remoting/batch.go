@@ -11,19 +11,19 @@ import (
 // batchItemFixed is the size of an item of a batch body with empty body and properties.
 const batchItemFixed = 22
 
-// ErrBatch is the cause of every failure to decode a batch body.
+// ErrBatch is wrapped by every batch body decoding error.
 var ErrBatch = errors.New("batch body is malformed")
 
-// BatchItem is one message of a batch body. Topic, queue, times and hosts are the request's.
+// BatchItem is one message of a batch body. Topic, queue, timestamps and hosts come from the request.
 type BatchItem struct {
 	Flag       int32
 	Body       []byte
 	Properties string // encoded
 }
 
-// DecodeBatch reads the body of a batch request: items of int32 size, int32 magic, int32 CRC, int32 flag, int32 body
-// length, body, int16 properties length, properties (class MessageDecoder). Magic and CRC are zero in practice and not
-// looked at. At most most items are taken; more are an error. Bodies are parts of b.
+// DecodeBatch decodes the body of a batch request: items of int32 size, int32 magic, int32 CRC, int32 flag, int32 body
+// length, body, int16 properties length, properties (class MessageDecoder). Magic and CRC are zero in practice and are
+// ignored. More than limit items is an error. The bodies alias b.
 func DecodeBatch(b []byte, most int) ([]BatchItem, error) {
 	var items []BatchItem
 	for len(b) > 0 {
@@ -32,20 +32,20 @@ func DecodeBatch(b []byte, most int) ([]BatchItem, error) {
 		}
 		size, ok := peekSize(b)
 		if !ok || size < batchItemFixed {
-			return nil, fmt.Errorf("%w: message %d is cut off", ErrBatch, len(items))
+			return nil, fmt.Errorf("%w: message %d is truncated", ErrBatch, len(items))
 		}
 		r := reader{b: b[12:size]}
 		item := BatchItem{Flag: int32(r.u32())}
 		item.Body = r.take(int64(r.u32()))
 		item.Properties = text.Decode(string(r.take(int64(r.u16()))))
 		if r.short || len(r.b) != 0 {
-			return nil, fmt.Errorf("%w: message %d does not fill its %d bytes", ErrBatch, len(items), size)
+			return nil, fmt.Errorf("%w: message %d does not match its declared size of %d bytes", ErrBatch, len(items), size)
 		}
 		items = append(items, item)
 		b = b[size:]
 	}
 	if len(items) == 0 {
-		return nil, fmt.Errorf("%w: it is empty", ErrBatch)
+		return nil, fmt.Errorf("%w: batch is empty", ErrBatch)
 	}
 	return items, nil
 }

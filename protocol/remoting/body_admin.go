@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// MessageQueue names one queue (class MessageQueue). Members are in the order that Java writes.
+// MessageQueue identifies a queue (class MessageQueue). The fields are in the order in which Java serializes them.
 type MessageQueue struct {
 	Broker  string `json:"brokerName"`
 	QueueID int32  `json:"queueId"`
@@ -21,8 +21,8 @@ func (q MessageQueue) Compare(other MessageQueue) int {
 	return cmp.Or(cmp.Compare(q.Topic, other.Topic), cmp.Compare(q.Broker, other.Broker), cmp.Compare(q.QueueID, other.QueueID))
 }
 
-// appendQueueMap appends a map whose members have queues for names, as objects, in order. This is no JSON, but what fastjson writes for maps that
-// are keyed by queues, and the only form that every client reads.
+// appendQueueMap appends a sorted map whose keys are queues, encoded as objects. This is not valid JSON, but fastjson
+// writes maps keyed by queue this way, and it is the only form that every client parses.
 func appendQueueMap[V any](dst []byte, m map[MessageQueue]V) []byte {
 	dst = append(dst, '{')
 	for i, q := range slices.SortedFunc(maps.Keys(m), MessageQueue.Compare) {
@@ -40,21 +40,21 @@ func comma(dst []byte, i int) []byte {
 	return append(dst, ',')
 }
 
-// TopicOffset is the extent of one queue (class TopicOffset).
+// TopicOffset is the offset range of one queue (class TopicOffset).
 type TopicOffset struct {
 	LastUpdate int64 `json:"lastUpdateTimestamp"`
 	Max        int64 `json:"maxOffset"`
 	Min        int64 `json:"minOffset"`
 }
 
-// AppendTopicStats appends the extents of a topic's queues, and how many messages come in a second (class TopicStatsTable,
-// request code 202).
+// AppendTopicStats appends the offset ranges of a topic's queues and its produce rate in messages per second (class
+// TopicStatsTable, request code 202).
 func AppendTopicStats(dst []byte, table map[MessageQueue]TopicOffset, perSecond float64) []byte {
 	dst = appendQueueMap(append(dst, `{"offsetTable":`...), table)
 	return append(appendDouble(append(dst, `,"topicPutTps":`...), perSecond), '}')
 }
 
-// appendDouble writes a number with two decimals at most, and one at least, as Java writes a double.
+// appendDouble appends a number with one or two decimals, in the format of a Java double.
 func appendDouble(dst []byte, v float64) []byte {
 	hundredths := int64(math.Round(v * 100))
 	dst = append(strconv.AppendInt(dst, hundredths/100, 10), '.', byte('0'+hundredths/10%10))
@@ -64,7 +64,7 @@ func appendDouble(dst []byte, v float64) []byte {
 	return dst
 }
 
-// ConsumeOffset is how far a group is in one queue (class OffsetWrapper).
+// ConsumeOffset is a group's progress in one queue (class OffsetWrapper).
 type ConsumeOffset struct {
 	Broker   int64 `json:"brokerOffset"`
 	Consumer int64 `json:"consumerOffset"`
@@ -72,14 +72,15 @@ type ConsumeOffset struct {
 	Pull     int64 `json:"pullOffset"`
 }
 
-// AppendConsumeStats appends how far a group is, and how many messages it reads in a second (class ConsumeStats, request code 208).
+// AppendConsumeStats appends a group's offsets and its consume rate in messages per second (class ConsumeStats, request
+// code 208).
 func AppendConsumeStats(dst []byte, table map[MessageQueue]ConsumeOffset, perSecond float64) []byte {
 	dst = appendDouble(append(dst, `{"consumeTps":`...), perSecond)
 	return append(appendQueueMap(append(dst, `,"offsetTable":`...), table), '}')
 }
 
-// TopicConfig is how a topic is set up on a broker (class TopicConfig). Attributes must not be nil: the dashboard fails
-// on an absent map.
+// TopicConfig is the configuration of a topic on a broker (class TopicConfig). Attributes must not be nil: RocketMQ
+// Dashboard fails if the map is missing.
 type TopicConfig struct {
 	Attributes  map[string]string `json:"attributes"`
 	Order       bool              `json:"order"`
@@ -91,14 +92,14 @@ type TopicConfig struct {
 	WriteQueues int               `json:"writeQueueNums"`
 }
 
-// DataVersion tells whether a table changed (class DataVersion). The counter must stay below 2^31.
+// DataVersion is the version of a table, used to detect changes (class DataVersion). The counter must stay below 2^31.
 type DataVersion struct {
 	Counter      int64 `json:"counter"`
 	StateVersion int64 `json:"stateVersion"`
 	Timestamp    int64 `json:"timestamp"`
 }
 
-// TopicConfigTable is every topic of a broker (class TopicConfigSerializeWrapper, request code 21).
+// TopicConfigTable lists all topics of a broker (class TopicConfigSerializeWrapper, request code 21).
 type TopicConfigTable struct {
 	Version DataVersion            `json:"dataVersion"`
 	Topics  map[string]TopicConfig `json:"topicConfigTable"`
@@ -112,7 +113,8 @@ type Connection struct {
 	Version  int32  `json:"version"`
 }
 
-// ConsumerConnection is who consumes as a group, and what (class ConsumerConnection, request code 203).
+// ConsumerConnection lists the clients and subscriptions of a consumer group (class ConsumerConnection, request code
+// 203).
 type ConsumerConnection struct {
 	Connections   []Connection                `json:"connectionSet"`
 	From          ConsumeFrom                 `json:"consumeFromWhere"`
@@ -121,7 +123,7 @@ type ConsumerConnection struct {
 	Subscriptions map[string]SubscriptionInfo `json:"subscriptionTable"`
 }
 
-// SubscriptionInfo is a subscription as tools read it (class SubscriptionData).
+// SubscriptionInfo is a subscription in the form that admin tools read (class SubscriptionData).
 type SubscriptionInfo struct {
 	ClassFilterMode bool     `json:"classFilterMode"`
 	Codes           []int32  `json:"codeSet"`
@@ -132,7 +134,7 @@ type SubscriptionInfo struct {
 	Topic           string   `json:"topic"`
 }
 
-// ProducerConnection is who produces as a group (class ProducerConnection, request code 204).
+// ProducerConnection lists the clients of a producer group (class ProducerConnection, request code 204).
 type ProducerConnection struct {
 	Connections []Connection `json:"connectionSet"`
 }
@@ -142,7 +144,7 @@ type KVTable struct {
 	Table map[string]string `json:"table"`
 }
 
-// TopicConfigList sets up many topics (class CreateTopicListRequestBody, request code 18).
+// TopicConfigList creates or updates several topics (class CreateTopicListRequestBody, request code 18).
 type TopicConfigList struct {
 	Topics []TopicConfig `json:"topicConfigList"`
 }
@@ -156,7 +158,7 @@ type BrokerMemberGroup struct {
 	} `json:"brokerMemberGroup"`
 }
 
-// GroupList names groups (class GroupList, request code 300).
+// GroupList is a list of group names (class GroupList, request code 300).
 type GroupList struct {
 	Groups []string `json:"groupList"`
 }
@@ -164,7 +166,7 @@ type GroupList struct {
 // EncodeBody writes one of the plain bodies of this package as compact JSON.
 func EncodeBody(body any) []byte {
 	b, err := json.Marshal(body)
-	if err != nil { // the types of this package have nothing in them that can fail
+	if err != nil { // the types of this package always marshal
 		panic("remoting: " + err.Error())
 	}
 	return b

@@ -7,34 +7,34 @@ import (
 	"strconv"
 )
 
-// StatsItem is what came within a time (class BrokerStatsItem).
+// StatsItem is the traffic of one time window (class BrokerStatsItem).
 type StatsItem struct {
 	PerMessage float64 `json:"avgpt"`
 	Sum        int64   `json:"sum"`
 	PerSecond  float64 `json:"tps"`
 }
 
-// BrokerStats is what came lately (class BrokerStatsData, request code 315).
+// BrokerStats is the traffic of the last minute, hour and day (class BrokerStatsData, request code 315).
 type BrokerStats struct {
 	Day    StatsItem `json:"statsDay"`
 	Hour   StatsItem `json:"statsHour"`
 	Minute StatsItem `json:"statsMinute"`
 }
 
-// ConsumeTable is how far a group is in a topic, and how fast (class ConsumeStats).
+// ConsumeTable holds a group's offsets and consume rate for a topic (class ConsumeStats).
 type ConsumeTable struct {
 	Offsets   map[MessageQueue]ConsumeOffset
 	PerSecond float64
 }
 
-// BrokerConsumeStats is how far all groups are on a broker (class ConsumeStatsList, request code 317).
+// BrokerConsumeStats holds the offsets of all groups on a broker (class ConsumeStatsList, request code 317).
 type BrokerConsumeStats struct {
 	Address string
 	Groups  map[string][]ConsumeTable
 	Lag     int64
 }
 
-// AppendBrokerConsumeStats appends it as JSON with queues for names.
+// AppendBrokerConsumeStats appends s as JSON with queue objects as map keys.
 func AppendBrokerConsumeStats(dst []byte, s *BrokerConsumeStats) []byte {
 	dst = appendJSONString(append(dst, `{"brokerAddr":`...), s.Address)
 	dst = append(dst, `,"consumeStatsList":[`...)
@@ -50,7 +50,7 @@ func AppendBrokerConsumeStats(dst []byte, s *BrokerConsumeStats) []byte {
 	return append(dst, `,"totalInflightDiff":0}`...)
 }
 
-// QueueEntry is what a queue's index says of a message (class ConsumeQueueData).
+// QueueEntry is the queue index entry of a message (class ConsumeQueueData).
 type QueueEntry struct {
 	Position int64  `json:"physicOffset"`
 	Bytes    int32  `json:"physicSize"`
@@ -70,31 +70,31 @@ type QueueEntries struct {
 	Min          int64             `json:"minQueueIndex"`
 }
 
-// DelayOffsets is how far each delay level was delivered (class DelayOffsetSerializeWrapper, request code 45).
+// DelayOffsets holds the delivery progress of each delay level (class DelayOffsetSerializeWrapper, request code 45).
 type DelayOffsets struct {
 	Version DataVersion     `json:"dataVersion"`
 	Offsets map[int32]int64 `json:"offsetTable"`
 }
 
-// TimerMetric is how many messages wait for their time (class TimerMetrics.Metric).
+// TimerMetric is a count of pending scheduled messages (class TimerMetrics.Metric).
 type TimerMetric struct {
 	Count int64 `json:"count"`
 	Time  int64 `json:"timeStamp"`
 }
 
-// TimerMetrics is what waits in each topic (class TimerMetricsSerializeWrapper, request code 61).
+// TimerMetrics counts the scheduled messages of each topic (class TimerMetricsSerializeWrapper, request code 61).
 type TimerMetrics struct {
 	Version DataVersion            `json:"dataVersion"`
 	Topics  map[string]TimerMetric `json:"timingCount"`
 }
 
-// AppendTimerCheckPoint appends up to when timers were delivered (class TimerCheckpoint, request code 60). The positions in
-// upstream's timer log, and its version, are zero.
+// AppendTimerCheckPoint appends the time up to which timers have been delivered (class TimerCheckpoint, request code
+// 60). The positions in Apache RocketMQ's timer log, and the version, are zero.
 func AppendTimerCheckPoint(dst []byte, deliveredMs int64) []byte {
 	return append(binary.BigEndian.AppendUint64(dst, uint64(deliveredMs)), make([]byte, 6*8)...)
 }
 
-// ReplicaInfo is how far a broker's followers are (class HARuntimeInfo, request code 907).
+// ReplicaInfo is the replication progress of a broker's followers (class HARuntimeInfo, request code 907).
 type ReplicaInfo struct {
 	Master    bool       `json:"master"`
 	Last      int64      `json:"masterCommitLogMaxOffset"`
@@ -102,7 +102,7 @@ type ReplicaInfo struct {
 	Followers []Follower `json:"haConnectionInfo"`
 }
 
-// Follower is one of them (class HAConnectionRuntimeInfo).
+// Follower is the replication progress of one follower (class HAConnectionRuntimeInfo).
 type Follower struct {
 	Address      string `json:"addr"`
 	Acknowledged int64  `json:"slaveAckOffset"`
@@ -112,17 +112,18 @@ type Follower struct {
 	From         int64  `json:"transferFromWhere"`
 }
 
-// KafkaAddress is the line of GET_BROKER_CONFIG's answer that says where the node speaks Kafka's protocol. RocketMQ has none such.
+// KafkaAddress is the key in the GET_BROKER_CONFIG response that holds the node's Kafka address. It is a duolog
+// extension.
 const KafkaAddress = "kafkaAddress"
 
-// PartitionField is what SEARCH_OFFSET_BY_TIMESTAMP's answer has besides: the queue's number for Kafka's clients.
+// PartitionField is an extra field of the SEARCH_OFFSET_BY_TIMESTAMP response: the queue's Kafka partition number.
 const PartitionField = "partition"
 
-// PartitionsField asks GET_ROUTEINFO_BY_TOPIC, if it is true, for the same field in the answer: for each broker the numbers that Kafka's clients have
-// for its queues, in the queues' order, as JSON.
+// PartitionsField, if true in a GET_ROUTEINFO_BY_TOPIC request, adds a field of the same name to the response: the
+// Kafka partition numbers of each broker's queues, in queue order, as JSON.
 const PartitionsField = "partitions"
 
-// ColdReads has the limits of cold reads, and what groups have used of them (class ColdDataCgCtrService, request code 2003).
+// ColdReads holds the cold read limits and each group's usage (class ColdDataCgCtrService, request code 2003).
 type ColdReads struct {
 	Groups         map[string]ColdRead `json:"runtimeTable"`
 	Thresholds     map[string]int64    `json:"configTable"`
@@ -131,7 +132,7 @@ type ColdReads struct {
 	Bytes          int64               `json:"globalAcc"`
 }
 
-// ColdRead is what one group has read in the current period. Times are in ms.
+// ColdRead is one group's cold read usage in the current period. Times are in ms.
 type ColdRead struct {
 	Bytes int64 `json:"coldAcc"`
 	First int64 `json:"createTimeMills"`

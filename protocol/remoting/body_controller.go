@@ -1,11 +1,11 @@
 package remoting
 
-// SyncStateSets has the replicas of brokers, by their names (class BrokerReplicasInfo, request code 1006).
+// SyncStateSets maps broker names to their replicas (class BrokerReplicasInfo, request code 1006).
 type SyncStateSets struct {
 	Brokers map[string]SyncStateSet `json:"replicasInfoTable"`
 }
 
-// SyncStateSet has the replicas of one broker.
+// SyncStateSet lists the replicas of one broker.
 type SyncStateSet struct {
 	Master        int64           `json:"masterBrokerId"`
 	MasterAddress string          `json:"masterAddress"`
@@ -15,7 +15,7 @@ type SyncStateSet struct {
 	NotInSync     []BrokerReplica `json:"notInSyncReplicas"`
 }
 
-// BrokerReplica is one of them (class ReplicaIdentity).
+// BrokerReplica is one replica of a broker (class ReplicaIdentity).
 type BrokerReplica struct {
 	Broker  string `json:"brokerName"`
 	ID      int64  `json:"brokerId"`
@@ -23,7 +23,7 @@ type BrokerReplica struct {
 	Alive   bool   `json:"alive"`
 }
 
-// BrokerEpochs says which part of a commitlog was written under which master (class EpochEntryCache, request code 1007).
+// BrokerEpochs lists the commitlog range written in each master epoch (class EpochEntryCache, request code 1007).
 type BrokerEpochs struct {
 	Cluster string        `json:"clusterName"`
 	Broker  string        `json:"brokerName"`
@@ -32,7 +32,7 @@ type BrokerEpochs struct {
 	End     int64         `json:"maxOffset"`
 }
 
-// BrokerEpoch is one such part (class EpochEntry).
+// BrokerEpoch is the commitlog range of one epoch (class EpochEntry).
 type BrokerEpoch struct {
 	Epoch int32 `json:"epoch"`
 	Start int64 `json:"startOffset"`

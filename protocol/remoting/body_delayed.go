@@ -1,17 +1,17 @@
 package remoting
 
-// DelayedList is the body of an answer to DUOLOG_LIST_DELAYED.
+// DelayedList is the response body of DUOLOG_LIST_DELAYED.
 type DelayedList struct {
-	Pending int64            `json:"pending"` // in the whole broker, of all topics
-	Delayed []DelayedMessage `json:"delayed"` // in the order in which they fall due
-	Next    string           `json:"next"`    // where to go on; "" if that is all
+	Pending int64            `json:"pending"` // total for the broker, across all topics
+	Delayed []DelayedMessage `json:"delayed"` // ordered by due time
+	Next    string           `json:"next"`    // cursor of the next page; "" on the last page
 }
 
-// DelayedMessage is a message, or a batch of a Kafka producer's records, that waits to be delivered.
+// DelayedMessage is a message, or a Kafka record batch, that is scheduled for later delivery.
 type DelayedMessage struct {
 	Topic   string `json:"topic"`
-	QueueID int32  `json:"queueId"` // among those of the broker
-	// Partition is the queue's number for Kafka's clients; nodes of earlier versions leave it out.
+	QueueID int32  `json:"queueId"` // local to the broker
+	// Partition is the queue's Kafka partition number. Builds before 0.1.0 may omit it.
 	Partition *int32 `json:"partition,omitempty"`
 	Due       int64  `json:"due"` // ms
 	Records   int    `json:"records"`
@@ -20,8 +20,8 @@ type DelayedMessage struct {
 	UniqKey string `json:"uniqKey"`
 	Keys    string `json:"keys"`
 	Tag     string `json:"tag"`
-	// Handle recalls it (RECALL_MESSAGE), or has it delivered now (DUOLOG_DELIVER_DELAYED).
+	// Handle is used to recall the message (RECALL_MESSAGE) or deliver it immediately (DUOLOG_DELIVER_DELAYED).
 	Handle string `json:"handle"`
-	// CommitLogOffset is where the first record lies (VIEW_MESSAGE_BY_ID); nodes of earlier versions leave it out.
+	// CommitLogOffset is the position of the first record (VIEW_MESSAGE_BY_ID). Builds before 0.1.0 may omit it.
 	CommitLogOffset int64 `json:"commitLogOffset,omitempty"`
 }

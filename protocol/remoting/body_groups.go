@@ -2,7 +2,7 @@ package remoting
 
 import "encoding/json"
 
-// SubscriptionGroup is how a consumer group is set up (class SubscriptionGroupConfig).
+// SubscriptionGroup is the configuration of a consumer group (class SubscriptionGroupConfig).
 type SubscriptionGroup struct {
 	Attributes        map[string]string `json:"attributes"`
 	BrokerID          int64             `json:"brokerId"`
@@ -20,7 +20,7 @@ type SubscriptionGroup struct {
 	WhichBrokerIfSlow int64             `json:"whichBrokerWhenConsumeSlowly"`
 }
 
-// NewSubscriptionGroup is a group as Java makes one: what a body leaves out is so.
+// NewSubscriptionGroup returns a group with Java's defaults, which apply to fields that a body omits.
 func NewSubscriptionGroup(name string) SubscriptionGroup {
 	return SubscriptionGroup{
 		Attributes: map[string]string{}, BroadcastEnable: true, ConsumeEnable: true, FromMinEnable: true, ConsumeTimeout: 15,
@@ -29,8 +29,8 @@ func NewSubscriptionGroup(name string) SubscriptionGroup {
 	}
 }
 
-// GroupRetryPolicy is how long failed messages of a group wait (class GroupRetryPolicy). A customized one without a list
-// goes by the delay levels.
+// GroupRetryPolicy is the retry backoff for a group's failed messages (class GroupRetryPolicy). A customized policy
+// without a list uses the delay levels.
 type GroupRetryPolicy struct {
 	Type        string            `json:"type"`
 	Customized  *CustomizedRetry  `json:"customizedRetryPolicy,omitempty"`
@@ -43,12 +43,12 @@ const (
 	RetryExponential = "EXPONENTIAL"
 )
 
-// CustomizedRetry lists waits in ms; that of the first failure is the third (class CustomizedRetryPolicy).
+// CustomizedRetry lists retry delays in ms; the first failure uses the third entry (class CustomizedRetryPolicy).
 type CustomizedRetry struct {
 	Next []int64 `json:"next"`
 }
 
-// ExponentialRetry lets waits grow, in ms (class ExponentialRetryPolicy).
+// ExponentialRetry is an exponential backoff, in ms (class ExponentialRetryPolicy).
 type ExponentialRetry struct {
 	Initial    int64 `json:"initial"`
 	Max        int64 `json:"max"`
@@ -62,7 +62,7 @@ func DecodeSubscriptionGroup(body []byte) (SubscriptionGroup, error) {
 	return g, err
 }
 
-// UnmarshalJSON fills in what the body leaves out.
+// UnmarshalJSON applies defaults to fields that the body omits.
 func (l *SubscriptionGroupList) UnmarshalJSON(b []byte) error {
 	var raw struct {
 		Groups []json.RawMessage `json:"groupConfigList"`
@@ -80,20 +80,20 @@ func (l *SubscriptionGroupList) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// SubscriptionGroupList sets up many groups (class SubscriptionGroupList, request code 225).
+// SubscriptionGroupList creates or updates several groups (class SubscriptionGroupList, request code 225).
 type SubscriptionGroupList struct {
 	Groups []SubscriptionGroup `json:"groupConfigList"`
 }
 
-// SubscriptionGroupTable is every group (class SubscriptionGroupWrapper, request code 201). Forbidden is keyed by group and
-// topic.
+// SubscriptionGroupTable lists all groups (class SubscriptionGroupWrapper, request code 201). Forbidden is keyed by
+// group and topic.
 type SubscriptionGroupTable struct {
 	Version   DataVersion                  `json:"dataVersion"`
 	Forbidden map[string]map[string]int    `json:"forbiddenTable"`
 	Groups    map[string]SubscriptionGroup `json:"subscriptionGroupTable"`
 }
 
-// GroupForbidden says whether a group may read a topic (class GroupForbidden, request code 353).
+// GroupForbidden reports whether a group may read a topic (class GroupForbidden, request code 353).
 type GroupForbidden struct {
 	Group    string `json:"group"`
 	Readable bool   `json:"readable"`

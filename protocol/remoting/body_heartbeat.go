@@ -2,13 +2,13 @@ package remoting
 
 import "fmt"
 
-// Heartbeat is what a client says of itself every thirty seconds (class HeartbeatData).
+// Heartbeat is the registration that a client sends every thirty seconds (class HeartbeatData).
 type Heartbeat struct {
 	ClientID    string         `json:"clientID"`
 	Producers   []ProducerData `json:"producerDataSet"`
 	Consumers   []ConsumerData `json:"consumerDataSet"`
 	Fingerprint Number         `json:"heartbeatFingerprint"`
-	// WithoutSub says that the subscriptions are left out because they are the same as last time.
+	// WithoutSub is set if the subscriptions are omitted because they have not changed.
 	WithoutSub Bool `json:"withoutSub"`
 }
 
@@ -17,7 +17,7 @@ type ProducerData struct {
 	Group string `json:"groupName"`
 }
 
-// ConsumerData is one consumer group and how this client takes part in it.
+// ConsumerData describes the client's membership in one consumer group.
 type ConsumerData struct {
 	Group         string             `json:"groupName"`
 	Type          ConsumeType        `json:"consumeType"`
@@ -27,8 +27,8 @@ type ConsumerData struct {
 	UnitMode      Bool               `json:"unitMode"`
 }
 
-// SubscriptionData is what a group wants of one topic. The sets of tags and of their hashes are left where they are:
-// rocketmq-client-go hashes bytes where Java hashes UTF-16, so the server derives both from the expression.
+// SubscriptionData is a group's subscription to one topic. The tag set and tag hash set are not decoded:
+// rocketmq-client-go hashes bytes whereas Java hashes UTF-16, so the server derives both from the expression.
 type SubscriptionData struct {
 	Topic           string `json:"topic"`
 	Expression      string `json:"subString"`
@@ -37,7 +37,8 @@ type SubscriptionData struct {
 	ClassFilterMode Bool   `json:"classFilterMode"`
 }
 
-// DecodeSubscriptions reads what a consumer is subscribed to from its answer to GET_CONSUMER_RUNNING_INFO (class ConsumerRunningInfo).
+// DecodeSubscriptions decodes a consumer's subscriptions from its GET_CONSUMER_RUNNING_INFO response (class
+// ConsumerRunningInfo).
 func DecodeSubscriptions(body []byte) ([]SubscriptionData, error) {
 	var info struct {
 		Subscriptions []SubscriptionData `json:"subscriptionSet"`
@@ -49,7 +50,7 @@ func DecodeSubscriptions(body []byte) ([]SubscriptionData, error) {
 	return info.Subscriptions, err
 }
 
-// ClientConfig is a subscription that a client asks about (class CheckClientRequestBody, request code 46).
+// ClientConfig is a subscription that a client submits for validation (class CheckClientRequestBody, request code 46).
 type ClientConfig struct {
 	ClientID     string           `json:"clientId"`
 	Group        string           `json:"group"`
@@ -87,7 +88,8 @@ func (m *MessageModel) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// ConsumeFrom is where a group without progress starts (class ConsumeFromWhere). Clients act on it, the server shows it.
+// ConsumeFrom is the start position of a group without committed offsets (class ConsumeFromWhere). Clients apply it;
+// the server only reports it.
 type ConsumeFrom string
 
 // ConsumeFromLast is the clients' default.

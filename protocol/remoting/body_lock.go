@@ -1,8 +1,7 @@
 package remoting
 
-// QueueLocks asks for the locks of queues, or gives them up (classes LockBatchRequestBody and UnlockBatchRequestBody,
-// request codes 41 and 42). The member onlyThisBroker is left where it is: it is for brokers that keep locks in several
-// places.
+// QueueLocks is a request to lock or unlock queues (classes LockBatchRequestBody and UnlockBatchRequestBody, request
+// codes 41 and 42). The field onlyThisBroker is ignored: it applies to brokers that store locks on several replicas.
 type QueueLocks struct {
 	ClientID string         `json:"clientId"`
 	Group    string         `json:"consumerGroup"`
@@ -16,8 +15,8 @@ func DecodeQueueLocks(body []byte) (QueueLocks, error) {
 	return l, err
 }
 
-// LockedQueues names the queues whose locks the client has now (class LockBatchResponseBody). The list is there even when
-// it is empty: Java clients walk over it.
+// LockedQueues lists the queues whose locks the client holds (class LockBatchResponseBody). The list must be present
+// even if empty, because Java clients iterate over it.
 type LockedQueues struct {
 	Queues []MessageQueue `json:"lockOKMQSet"`
 }

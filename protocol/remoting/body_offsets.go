@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// AppendQueueOffsets appends offsets by queue (class ResetOffsetBody, request codes 220 and 222). Of the forms that clients
-// could read, this is the one that all of them do.
+// AppendQueueOffsets appends offsets by queue (class ResetOffsetBody, request codes 220 and 222), in the only encoding
+// that all clients parse.
 func AppendQueueOffsets(dst []byte, table map[MessageQueue]int64) []byte {
 	return append(appendQueueMap(append(dst, `{"offsetTable":`...), table), '}')
 }
@@ -28,7 +28,7 @@ func AppendQueueOffsetList(dst []byte, table map[MessageQueue]int64) []byte {
 	}{list})...)
 }
 
-// AppendConsumerStatus appends how far each client of a group is (class GetConsumerStatusBody, request code 223).
+// AppendConsumerStatus appends the offsets of each client of a group (class GetConsumerStatusBody, request code 223).
 func AppendConsumerStatus(dst []byte, clients map[string]map[MessageQueue]int64) []byte {
 	dst = append(dst, `{"consumerTable":{`...)
 	for i, id := range slices.Sorted(maps.Keys(clients)) {
@@ -38,7 +38,7 @@ func AppendConsumerStatus(dst []byte, clients map[string]map[MessageQueue]int64)
 	return append(dst, `},"messageQueueTable":{}}`...)
 }
 
-// DecodeQueueOffsets reads a member of a client's body that holds offsets by queue.
+// DecodeQueueOffsets decodes the named JSON member of a client's body, which holds offsets by queue.
 func DecodeQueueOffsets(body []byte, member string) (map[MessageQueue]int64, error) {
 	var members map[string]json.RawMessage
 	if err := DecodeBody(body, &members); err != nil {
@@ -62,7 +62,8 @@ func DecodeQueueOffsets(body []byte, member string) (map[MessageQueue]int64, err
 	return table, nil
 }
 
-// TimeSpan says from when to when a queue reaches and where in that a group is, in ms (class QueueTimeSpan).
+// TimeSpan holds the first and last timestamps of a queue and a group's position between them, in ms (class
+// QueueTimeSpan).
 type TimeSpan struct {
 	Queue    MessageQueue `json:"messageQueue"`
 	Min      int64        `json:"minTimeStamp"`
@@ -88,7 +89,7 @@ type OffsetTable struct {
 	Offsets map[string]map[int32]int64 `json:"offsetTable"`
 }
 
-// GroupSubscription is what a group wants of a topic (class QuerySubscriptionResponseBody, request code 345).
+// GroupSubscription is a group's subscription to a topic (class QuerySubscriptionResponseBody, request code 345).
 type GroupSubscription struct {
 	Group        string            `json:"group"`
 	Subscription *SubscriptionInfo `json:"subscriptionData,omitempty"`

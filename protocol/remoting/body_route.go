@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// rocketmq-client-go cuts broker addresses out of the raw text of a route at commas and colons and trims nothing, so there must be no white space
-// in these bodies. Lists are sorted, so that a route that did not change has the same bytes.
+// rocketmq-client-go extracts broker addresses from the raw route text by splitting at commas and colons, without
+// trimming, so these bodies must contain no white space. Lists are sorted so that an unchanged route encodes to the
+// same bytes.
 
-// TopicRoute says where the queues of a topic are (class TopicRouteData).
+// TopicRoute lists the brokers and queues of a topic (class TopicRouteData).
 type TopicRoute struct {
 	Brokers   []BrokerData `json:"brokerDatas"`
 	Filters   struct{}     `json:"filterServerTable"`
@@ -16,7 +17,7 @@ type TopicRoute struct {
 	Queues    []QueueData  `json:"queueDatas"`
 }
 
-// QueueData is what one broker has of a topic.
+// QueueData describes a topic's queues on one broker.
 type QueueData struct {
 	Broker       string `json:"brokerName"`
 	Perm         int    `json:"perm"` // PermRead, PermWrite, PermInherit
@@ -25,7 +26,7 @@ type QueueData struct {
 	WriteQueues  int    `json:"writeQueueNums"`
 }
 
-// BrokerData is one broker name and its addresses by broker id; 0 is the one that may be written to.
+// BrokerData is one broker name and its addresses by broker id. Id 0 is the master, which accepts writes.
 type BrokerData struct {
 	Addresses    map[int64]string `json:"brokerAddrs"`
 	Name         string           `json:"brokerName"`
@@ -33,7 +34,7 @@ type BrokerData struct {
 	ActingMaster bool             `json:"enableActingMaster"`
 }
 
-// Encode writes the JSON body of a route answer (request code 105).
+// Encode returns the JSON body of a route response (request code 105).
 func (r TopicRoute) Encode() []byte {
 	r.Brokers = sortedBrokers(r.Brokers)
 	r.Queues = append([]QueueData{}, r.Queues...)
@@ -44,10 +45,10 @@ func (r TopicRoute) Encode() []byte {
 // ClusterInfo lists clusters and their brokers (class ClusterInfo).
 type ClusterInfo struct {
 	Brokers   []BrokerData
-	AlsoNamed []string // other names under which tools find them
+	AlsoNamed []string // additional cluster names under which the brokers are listed
 }
 
-// Encode writes the JSON body of a cluster answer (request code 106).
+// Encode returns the JSON body of a cluster info response (request code 106).
 func (c ClusterInfo) Encode() []byte {
 	body := struct {
 		Brokers  map[string]BrokerData `json:"brokerAddrTable"`

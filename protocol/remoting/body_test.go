@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// goHeartbeat is a heartbeat of rocketmq-client-go v2.1.3; cppHeartbeat is in the way of rocketmq-client-cpp, which
-// writes enums as numbers.
+// goHeartbeat is a heartbeat from rocketmq-client-go v2.1.3. cppHeartbeat imitates rocketmq-client-cpp, which writes
+// enums as numbers.
 const (
 	goHeartbeat  = `{"clientID":"192.0.2.2@x","producerDataSet":[],"consumerDataSet":[{"groupName":"cg","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING","consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[{"classFilterMode":false,"topic":"T","subString":"a || bé","tagsSet":["a","bé"],"codeSet":["100392","97"],"subVersion":1795591473760097254,"expressionType":"TAG"},{"classFilterMode":false,"topic":"%RETRY%cg","subString":"*","tagsSet":[],"codeSet":[],"subVersion":1795591473760124075,"expressionType":"TAG"}],"unitMode":false}]}`
 	cppHeartbeat = `{"clientID":"c","consumerDataSet":[{"groupName":"cg","consumeType":1,"messageModel":1,"consumeFromWhere":4,"subscriptionDataSet":[{"topic":"T","subString":"*","subVersion":"12"}],"unitMode":"false"}],"producerDataSet":null}`
@@ -91,7 +91,7 @@ func TestNumberAndBool(t *testing.T) {
 	}
 }
 
-// The bytes of these bodies matter: rocketmq-client-go cuts some of them up by hand.
+// The exact bytes of these bodies matter, because rocketmq-client-go parses some of them with string operations.
 func TestBodiesAsWritten(t *testing.T) {
 	brokers := []BrokerData{{map[int64]string{0: "h:2"}, "b-b", "C", false}, {map[int64]string{2: "h:3", 0: "h:1"}, "b-a", "C", false}}
 	route := TopicRoute{Brokers: brokers, Queues: []QueueData{{"b-b", 6, 4, 0, 4}, {"b-a", 7, 2, 0, 1}}}

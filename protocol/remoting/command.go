@@ -8,8 +8,8 @@ import (
 	"github.com/duolog/duolog/internal/memory"
 )
 
-// Version is the ordinal that this side puts into its commands: that of RocketMQ V5_3_3 (class MQVersion). It must stay
-// below 32768 for the compact header, and at or above 401 so that clients expect strict JSON.
+// Version is the version ordinal in outgoing commands: RocketMQ V5_3_3 (class MQVersion). It must stay below 32768 for
+// the compact header, and at or above 401 so that clients expect strict JSON.
 const Version = 479
 
 // Language is the code of the language in which a peer is written (class LanguageCode).
@@ -34,7 +34,7 @@ func (l Language) String() string {
 	return languageNames[l]
 }
 
-// LanguageNamed finds a language by its name or, as fastjson does, the ordinal in digits.
+// LanguageNamed looks up a language by name or, as fastjson does, by decimal ordinal.
 func LanguageNamed(name string) Language {
 	for i, n := range languageNames {
 		if n == name {
@@ -47,7 +47,7 @@ func LanguageNamed(name string) Language {
 	return LanguageUnknown
 }
 
-// Flag holds the two bits that tell requests, one-way requests and responses apart.
+// Flag holds the two bits that distinguish requests, one-way requests and responses.
 type Flag int32
 
 // Bits of a Flag.
@@ -56,7 +56,7 @@ const (
 	FlagOneWay   Flag = 2
 )
 
-// Encoding is how a header is written; it travels in the top byte of the header length.
+// Encoding is the serialization of a header. It is sent in the top byte of the header length.
 type Encoding uint8
 
 // The two header encodings.
@@ -65,18 +65,19 @@ const (
 	EncodingBinary Encoding = 1
 )
 
-// Errors of the frame and header decoders. Each means that the peer's bytes can't be trusted any more: the connection is
-// to be closed, since not even the number of the request is known.
+// Errors of the frame and header decoders. After any of them the stream cannot be trusted and the request id is
+// unknown, so the connection must be closed.
 var (
 	ErrShortFrame      = errors.New("frame is too short for its header")
-	ErrLongHeader      = errors.New("header is longer than the limit")
+	ErrLongHeader      = errors.New("header exceeds the size limit")
 	ErrUnknownEncoding = errors.New("header encoding is neither JSON nor ROCKETMQ")
-	ErrBadHeader       = errors.New("header can't be decoded")
-	ErrTooManyFields   = errors.New("header has more fields than the limit")
-	ErrLongFrame       = errors.New("frame is longer than its length field can say")
+	ErrBadHeader       = errors.New("malformed header")
+	ErrTooManyFields   = errors.New("header exceeds the field limit")
+	ErrLongFrame       = errors.New("frame size overflows the length field")
 )
 
-// Bounds of one command. Real headers have at most twenty fields and, with properties escaped for JSON, less than 200 KiB.
+// Limits for one command. Real headers have at most twenty fields and, with properties escaped for JSON, less than 200
+// KiB.
 const (
 	MaxHeaderBytes = 1 << 20
 	MaxFields      = 256
@@ -85,10 +86,10 @@ const (
 // Field is one entry of a header's extension fields.
 type Field struct{ Name, Value string }
 
-// Fields are a header's extension fields in the order in which they came. Lists are short, so a search is a scan.
+// Fields are a header's extension fields in wire order. Lists are short, so lookups scan linearly.
 type Fields []Field
 
-// Get returns the value of the named field. If a name came twice the last one counts, as in the peers' maps.
+// Get returns the value of the named field. For duplicate names the last value wins, as in the clients' maps.
 func (f Fields) Get(name string) (string, bool) {
 	for i := len(f) - 1; i >= 0; i-- {
 		if sameName(f[i].Name, name) {
@@ -98,35 +99,35 @@ func (f Fields) Get(name string) (string, bool) {
 	return "", false
 }
 
-// sameName is a == b without a call for most that differ.
+// sameName is a == b, with a fast path that avoids a function call for most unequal strings.
 func sameName(a, b string) bool { return len(a) == len(b) && (a == "" || a[0] == b[0] && a == b) }
 
-// Command is one message of the protocol: a request, a one-way request or a response (class RemotingCommand).
+// Command is one protocol message: a request, a one-way request or a response (class RemotingCommand).
 //
-// A decoded command shares memory with the frame it came from; whoever keeps the frame's buffer for something else must
-// copy Body first. Strings are copies.
+// The Body of a decoded command aliases its frame; copy Body before reusing the frame's buffer. Strings are copies.
 type Command struct {
 	Code     int32 // a RequestCode or, in a response, a ResponseCode
 	Language Language
 	Version  int32 // MQVersion ordinal of the sender
-	Opaque   int32 // number of the request, chosen by its sender, returned in the response
+	Opaque   int32 // request id, chosen by the sender and echoed in the response
 	Flag     Flag
 	Remark   string
 	Fields   Fields
 	Body     []byte
-	Encoding Encoding // in which it came, or is to be sent
-	// Memory is where the Body lies, if that may be used again. Of an answer that is sent, it is released when that has left.
+	Encoding Encoding // as received, or to be used for sending
+	// Memory is the pooled block that holds Body, if any. For an outgoing response it is released after the write.
 	Memory *memory.Block
 }
 
-// usualFields are what nearly all headers have room in. Their memory serves other commands when nothing keeps this one.
+// usualFields is large enough for nearly all headers. The arrays are pooled and reused once a command is no longer
+// referenced.
 type usualFields [16]Field
 
 var fieldMemory = sync.Pool{New: func() any { return new(usualFields) }}
 
 func makeFields() Fields { return fieldMemory.Get().(*usualFields)[:0] }
 
-// releaseFields ends the use of Fields, but not that of their strings.
+// releaseFields returns Fields to the pool. The strings in them remain valid.
 func (c *Command) releaseFields() {
 	if cap(c.Fields) == len(usualFields{}) {
 		memory := (*usualFields)(c.Fields[:cap(c.Fields)])
@@ -135,14 +136,14 @@ func (c *Command) releaseFields() {
 	}
 }
 
-// IsResponse reports whether the command answers a request of this side.
+// IsResponse reports whether the command is a response.
 func (c *Command) IsResponse() bool { return c.Flag&FlagResponse != 0 }
 
-// IsOneWay reports whether the sender of a request wants no answer. rocketmq-client-go never sets the bit: its one-way
-// requests look like others, and it drops the answers.
+// IsOneWay reports whether the sender expects no response. rocketmq-client-go never sets the bit: its one-way requests
+// look like ordinary requests, and it discards the responses.
 func (c *Command) IsOneWay() bool { return c.Flag&FlagOneWay != 0 }
 
-// Field appends an extension field and returns the command, so that answers can be written as one expression.
+// Field appends an extension field and returns the command, so that calls can be chained.
 func (c *Command) Field(name, value string) *Command {
 	c.Fields = append(c.Fields, Field{name, value})
 	return c
@@ -158,12 +159,12 @@ func (c *Command) BoolField(name string, value bool) *Command {
 	return c.Field(name, strconv.FormatBool(value))
 }
 
-// NewRequest returns a request of this side; the connection numbers it and chooses the encoding.
+// NewRequest returns an outgoing request. The connection assigns its id and encoding.
 func NewRequest(code RequestCode) *Command {
 	return &Command{Code: int32(code), Language: LanguageGo, Version: Version}
 }
 
-// Answer returns an empty response to the request in the request's encoding.
+// Response returns an empty response to the request, in the request's encoding.
 func (c *Command) Answer(code ResponseCode, remark string) *Command {
 	return &Command{Code: int32(code), Language: LanguageGo, Version: Version, Opaque: c.Opaque,
 		Flag: FlagResponse, Remark: remark, Encoding: c.Encoding}

@@ -10,30 +10,30 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Errors of requests that this side sends.
+// Errors of server-initiated requests.
 var (
-	ErrConnClosed   = errors.New("the client's connection has ended")
-	ErrTooManyCalls = errors.New("too many requests wait for this client's answers")
+	ErrConnClosed   = errors.New("client connection closed")
+	ErrTooManyCalls = errors.New("too many pending requests to this client")
 )
 
 // Conn is one client's connection.
 //
-// mu guards what more than the reading goroutine uses.
+// mu guards the fields that the read goroutine shares with other goroutines.
 type Conn struct {
 	wire     *wire.Conn
 	server   *Server
 	ctx      context.Context
-	running  sync.WaitGroup // unanswered requests
-	held     atomic.Int64   // held pulls among them
-	encoding atomic.Uint32  // in which the client last wrote
-	opaque   atomic.Int32   // number of this side's last request
+	running  sync.WaitGroup // in-flight requests
+	held     atomic.Int64   // in-flight requests that are held pulls
+	encoding atomic.Uint32  // encoding of the client's last command
+	opaque   atomic.Int32   // id of the last server-initiated request
 
 	awaited awaited
-	freed   chan struct{} // has an element after a request ended, for the reader, which may wait for room
+	freed   chan struct{} // signaled when a request finishes, to wake a reader waiting for capacity
 
 	mu       sync.Mutex
-	requests int   // unanswered, without held pulls
-	bytes    int64 // that those requests hold
+	requests int   // in flight, excluding held pulls
+	bytes    int64 // total size of those requests
 	calls    map[int32]chan *Command
 	ended    bool
 }
@@ -44,19 +44,20 @@ func (c *Conn) Remote() netip.AddrPort { return c.wire.RemoteAddr() }
 // Local is the address on which the client reached this node.
 func (c *Conn) Local() netip.AddrPort { return c.wire.LocalAddr() }
 
-// Principal is who the client is, as User:alice.
+// Principal returns the client's principal, such as User:alice.
 func (c *Conn) Principal() string { return c.wire.Principal() }
 
-// Listener is the listener by which the client came in.
+// Listener returns the listener that accepted the connection.
 func (c *Conn) Listener() *wire.Listener { return c.wire.Listener() }
 
-// Draining closes when the listener is about to close: held pulls should be answered with what there is.
+// Draining returns a channel that is closed when the listener starts shutting down. Held pulls should then respond
+// immediately.
 func (c *Conn) Draining() <-chan struct{} { return c.wire.Draining() }
 
 // Close closes the connection at once.
 func (c *Conn) Close(cause error) { c.wire.Close(cause) }
 
-// awaitRoom waits until another request may be read. It ends early with the connection.
+// awaitCapacity blocks until another request may be read or the connection closes.
 func (c *Conn) awaitRoom() error {
 	for !c.hasRoom() {
 		select {
@@ -75,7 +76,7 @@ func (c *Conn) hasRoom() bool {
 	return c.requests < o.MaxRequests && c.bytes < o.MaxRequestBytes
 }
 
-// begin counts a request whose answer is waited for, until end.
+// begin counts a request as in flight until end is called.
 func (c *Conn) begin(r *Request) {
 	c.running.Add(1)
 	c.mu.Lock()
@@ -97,17 +98,17 @@ func (c *Conn) end(r *Request) {
 	c.mu.Unlock()
 	select {
 	case c.freed <- struct{}{}:
-	default: // the reader has a wake-up coming already
+	default: // a wake-up is already pending
 	}
 }
 
-// Push sends a one-way request to the client without waiting for anything: if the client is not reading, or gone, the
-// error says so and the request is lost.
+// Push sends a one-way request to the client without blocking. If the client is not reading or has disconnected, the
+// request is dropped and an error is returned.
 func (c *Conn) Push(request *Command) error {
 	request.Flag |= FlagOneWay
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ended { // the socket may be open for a moment yet: its last answers are on their way
+	if c.ended { // the socket may still be open to flush the last responses
 		return ErrConnClosed
 	}
 	return c.sendRequest(request)
@@ -126,7 +127,7 @@ func (c *Conn) sendRequest(request *Command) error {
 	return c.wire.TrySend(head, request.Body)
 }
 
-// Call sends a request to the client and waits for its answer. The answer's Body is its own memory.
+// Call sends a request to the client and waits for the response. The caller owns the response's Body.
 func (c *Conn) Call(ctx context.Context, request *Command) (*Command, error) {
 	answer := make(chan *Command, 1)
 	number, err := c.beginCall(request, answer)
@@ -147,8 +148,8 @@ func (c *Conn) Call(ctx context.Context, request *Command) (*Command, error) {
 	}
 }
 
-// beginCall registers the call before it is sent, so that no answer can come too early. Numbers of the two directions
-// have nothing to do with each other: the client counts its own.
+// beginCall registers the call before sending it, so that an early response is not missed. Request ids are independent
+// in the two directions: the client assigns its own.
 func (c *Conn) beginCall(request *Command, answer chan *Command) (int32, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,13 +166,13 @@ func (c *Conn) beginCall(request *Command, answer chan *Command) (int32, error) 
 	return request.Opaque, nil
 }
 
-// finishCall hands a client's answer to whoever asked. Answers that nobody waits for any more are dropped.
+// finishCall delivers a client's response to the waiting caller, or drops it if the caller has given up.
 func (c *Conn) finishCall(answer *Command) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if waiting, ok := c.calls[answer.Opaque]; ok {
 		delete(c.calls, answer.Opaque)
-		waiting <- answer // has room for one, and there is only one
+		waiting <- answer // never blocks: buffered for the single response
 	}
 }
 
@@ -181,7 +182,7 @@ func (c *Conn) forgetCall(number int32) {
 	delete(c.calls, number)
 }
 
-// endCalls fails the calls whose answers can't come any more.
+// endCalls fails all pending calls.
 func (c *Conn) endCalls() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,37 +1,36 @@
-// Package remoting speaks RocketMQ's remoting protocol: it turns bytes into commands and messages and back, and runs the
-// connections. It knows the encoding of requests and answers, not their meaning.
+// Package remoting implements RocketMQ's remoting protocol: it encodes and decodes commands and messages, and serves
+// connections. It defines the encoding of requests and responses, not their semantics.
 //
-// It owns
-//   - the command frame with both header encodings, JSON and the compact one that RocketMQ calls ROCKETMQ,
-//   - the stored message layout in which messages travel in pull responses, and the layout of batch bodies,
-//   - properties, message ids, system flags, request and response codes,
-//   - the JSON bodies in the spelling that fastjson, fastjson2 and rocketmq-client-go all accept,
-//   - connections: requests may overtake each other, and the server may send requests of its own.
+// It provides:
+//   - the command frame with both header encodings, JSON and the compact encoding that RocketMQ calls ROCKETMQ,
+//   - the stored message layout used in pull responses, and the layout of batch bodies,
+//   - properties, message ids, system flags, and request and response codes,
+//   - JSON bodies in a form that fastjson, fastjson2 and rocketmq-client-go all accept,
+//   - connections, on which responses may be out of order and the server may send its own requests.
 //
-// A wire.Listener accepts a connection and gives it to a Server. One goroutine reads frames, decodes them and starts each request in the order of
-// arrival. An answer is written as soon as it is ready, whichever request it belongs to; those that one Event makes ready
-// share a goroutine and a write. When the connection ends, for whatever reason, the contexts
-// of its requests end, and the handler is told once.
+// A wire.Listener accepts a connection and passes it to a Server. One goroutine reads and decodes frames and starts
+// each request in arrival order. A response is written as soon as it is ready; responses completed by the same Event
+// share a goroutine and a write. When the connection closes, for any reason, the contexts of its requests are canceled
+// and the handler is notified once.
 //
-// Use:
+// Usage:
 //
 //	server, err := remoting.NewServer(handler, remoting.DefaultOptions())
 //	listener, err := wire.Listen("127.0.0.1:10911", remoting.ListenerOptions(wire.Options{Name: "ROCKETMQ"}))
 //	go listener.Serve(server.Serve)
 //
-//	func (h *handler) Handle(r *remoting.Request) remoting.Answer {
+//	func (h *handler) Handle(r *remoting.Request) remoting.Result {
 //		fields := r.Reader()
 //		topic := fields.String("topic")
 //		if err := fields.Err(); err != nil {
-//			return remoting.Reply(r.Answer(remoting.SystemError, err.Error()))
+//			return remoting.Reply(r.Response(remoting.SystemError, err.Error()))
 //		}
 //		return remoting.Deferred(func(ctx context.Context) *remoting.Command { return h.wait(ctx, r, topic) })
 //	}
 //
-// It does not decide what a code means, does not compress or decompress bodies, and keeps no state beyond a connection.
-// Nothing that arrives over a socket makes it panic, and nothing makes it allocate more than a small multiple of the
-// frame that came.
+// The package does not interpret codes, does not compress or decompress bodies, and keeps no state beyond a connection.
+// No network input makes it panic or allocate more than a small multiple of the frame size.
 //
-// The facts are those of Apache RocketMQ: RemotingCommand, RocketMQSerializable, NettyRemotingAbstract, MessageDecoder,
-// MessageSysFlag, RequestCode, ResponseCode.
+// The formats follow these Apache RocketMQ classes: RemotingCommand, RocketMQSerializable, NettyRemotingAbstract,
+// MessageDecoder, MessageSysFlag, RequestCode and ResponseCode.
 package remoting

@@ -8,14 +8,14 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-// ErrField is the cause of every complaint of a FieldReader.
+// ErrField is wrapped by every FieldReader error.
 var ErrField = errors.New("request header")
 
-// FieldReader reads extension fields into typed values and remembers the first complaint, so that a handler reads all it
-// needs and asks for the error once. Its sentences name the field and what stood there.
+// FieldReader parses extension fields into typed values and records the first error, so that a handler can read all its
+// fields and check the error once. Error messages include the field's name and value.
 type FieldReader struct {
 	fields Fields
-	// letters are the fields whose names are a to z, as a send's are: one more than the place of each, 0 if it is absent.
+	// letters indexes the fields named a to z, which send requests use: the field's index plus one, or 0 if absent.
 	letters ['z' - 'a' + 1]int32
 	err     error
 }
@@ -37,7 +37,7 @@ func (r *FieldReader) findLetters() {
 
 func isLetter(name string) bool { return len(name) == 1 && 'a' <= name[0] && name[0] <= 'z' }
 
-// get is Fields.Get.
+// get is Fields.Get with a fast path for one-letter names.
 func (r *FieldReader) get(name string) (string, bool) {
 	if !isLetter(name) {
 		return r.fields.Get(name)
@@ -48,7 +48,7 @@ func (r *FieldReader) get(name string) (string, bool) {
 	return "", false
 }
 
-// Err returns the first complaint, or nil. It wraps ErrField.
+// Err returns the first error, or nil. The error wraps ErrField.
 func (r *FieldReader) Err() error { return r.err }
 
 func (r *FieldReader) complain(name, value, want string) {
@@ -57,7 +57,7 @@ func (r *FieldReader) complain(name, value, want string) {
 	}
 }
 
-// required returns the value of a field that must be there.
+// required returns the value of a required field.
 func (r *FieldReader) required(name string) (string, bool) {
 	value, ok := r.get(name)
 	if !ok && r.err == nil {
@@ -114,8 +114,8 @@ func (r *FieldReader) OptionalInt32(name string, otherwise int32) int32 {
 	return int32(r.number(name, value, 32))
 }
 
-// OptionalBool returns a field that says true or false, or otherwise if it is absent or empty. As in Java's
-// Boolean.parseBoolean everything that is not "true" in any case is false.
+// OptionalBool returns a boolean field, or otherwise if the field is absent or empty. As with Java's
+// Boolean.parseBoolean, an unrecognized value is false.
 func (r *FieldReader) OptionalBool(name string, otherwise bool) bool {
 	value, _ := r.get(name)
 	if value == "" {
@@ -134,7 +134,8 @@ func (r *FieldReader) number(name, value string, bits int) int64 {
 	return n
 }
 
-// parseInt is strconv.ParseInt of a decimal number of 32 or 64 bits. Atoi has a faster way for a short one.
+// parseInt is strconv.ParseInt for a decimal number of 32 or 64 bits. It tries Atoi first, which is faster for short
+// numbers.
 func parseInt(s string, bits int) (int64, error) {
 	if n, err := strconv.Atoi(s); err == nil && (bits == 64 || n == int(int32(n))) {
 		return int64(n), nil
@@ -142,5 +143,5 @@ func parseInt(s string, bits int) (int64, error) {
 	return strconv.ParseInt(s, 10, bits)
 }
 
-// clip shortens what a peer wrote before it is put into a sentence.
+// clip truncates client input for use in an error message.
 func clip(s string) string { return text.Short(s, 64) }

@@ -41,8 +41,8 @@ func Decode(frame []byte) (*Command, error) {
 	return c, nil
 }
 
-// AppendFrame appends the length, the mark and the header of a command to dst: everything but the body, which follows it
-// on the wire. Leaving the body out saves a copy of it where the writer can gather.
+// AppendFrame appends a command's length, mark and header to dst: everything except the body, which follows on the
+// wire. Omitting the body saves a copy when the writer uses vectored I/O.
 func AppendFrame(dst []byte, c *Command) ([]byte, error) {
 	start := len(dst)
 	dst = slices.Grow(dst, headerRoom(c))
@@ -69,8 +69,8 @@ func AppendFrame(dst []byte, c *Command) ([]byte, error) {
 	return dst, nil
 }
 
-// headerRoom is how many bytes a command's frame takes without its body, in either encoding, unless a text has much to be escaped:
-// most frames are then built in one piece of memory.
+// estimateHeaderSize returns the size of a command's frame without its body. It is sufficient for either encoding
+// unless a string needs much escaping, so most frames need a single allocation.
 func headerRoom(c *Command) int {
 	room := 128 + len(c.Remark)
 	for _, f := range c.Fields {

@@ -10,14 +10,14 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// goRoute and goSend are frames that rocketmq-client-go v2.1.3 put on the wire.
+// goRoute and goSend are frames captured from rocketmq-client-go v2.1.3.
 const (
 	goRoute = "\x00\x00\x00h\x00\x00\x00d{\"code\":105,\"language\":\"GO\",\"version\":317,\"opaque\":1,\"flag\":0,\"remark\":\"\",\"extFields\":{\"topic\":\"T\"}}"
 	goSend  = "\x00\x00\x01\xca\x00\x00\x01\xc1{\"code\":10,\"language\":\"GO\",\"version\":317,\"opaque\":2,\"flag\":0,\"remark\":\"\",\"extFields\":{\"bname\":\"b-a\",\"producerGroup\":\"pg\",\"topic\":\"T\",\"queueId\":\"0\",\"sysFlag\":\"0\",\"bornTimestamp\":\"1795591473759\",\"reconsumeTimes\":\"0\",\"unitMode\":\"false\",\"maxReconsumeTimes\":\"0\",\"flag\":\"0\",\"defaultTopic\":\"TBW102\",\"defaultTopicQueueNums\":\"4\",\"batch\":\"false\",\"properties\":\"KEYS\\u0001k1 k2\\u0002UNIQ_KEY\\u0001C00002024B97000000007d2f9f680001\\u0002TAGS\\u0001ä\\\"tag\\u0002\"}}hello"
 	goBatch = "\x00\x00\x01\x1f\x00\x00\x00\xe2{\"code\":320,\"language\":\"GO\",\"version\":317,\"opaque\":3,\"flag\":0,\"remark\":\"\",\"extFields\":{\"i\":\"\",\"k\":\"false\",\"m\":\"true\",\"a\":\"pg\",\"b\":\"T\",\"c\":\"TBW102\",\"d\":\"4\",\"f\":\"0\",\"j\":\"0\",\"l\":\"0\",\"n\":\"b-a\",\"e\":\"0\",\"g\":\"1795591473759\",\"h\":\"0\"}}\x00\x00\x00 \x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x03one\x00\aTAGS\x01a\x02\x00\x00\x00\x19\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x03two\x00\x00"
 )
 
-// frameOf cuts off the length and checks that it is right.
+// frameOf verifies and strips the length prefix.
 func frameOf(t testing.TB, wire string) []byte {
 	t.Helper()
 	if got := int(binary.BigEndian.Uint32([]byte(wire))); got != len(wire)-4 {

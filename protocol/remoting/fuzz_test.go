@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// Everything that a decoder accepts must survive encoding and decoding again: what it understood was all there was.
+// Every frame that the decoder accepts must survive an encode and decode round trip unchanged.
 
 func FuzzFrame(f *testing.F) {
 	for _, wire := range []string{goRoute, goSend, goBatch} {
@@ -57,14 +57,14 @@ func checkAgain(t *testing.T, c *Command) {
 	}
 	for _, field := range c.Fields {
 		if len(field.Name) > 1<<15-1 {
-			return // can be read but not written: lengths are signed for other readers
+			return // decodable but not encodable: other decoders treat lengths as signed
 		}
 	}
 	wire, err := AppendFrame(nil, c)
 	must.OK(t, err)
 	wire = append(wire, c.Body...)
 	if len(wire)-8-len(c.Body) > MaxHeaderBytes {
-		return // escapes made the header longer than we would read
+		return // escaping made the header exceed the decoder's limit
 	}
 	again, err := Decode(wire[4:])
 	if err != nil {
@@ -105,7 +105,7 @@ func FuzzMessage(f *testing.F) {
 		}
 		if m.BornHost.Addr().Is4In6() || m.StoreHost.Addr().Is4In6() || len(m.Properties) > MaxPropertiesBytes ||
 			len(m.Topic) > 1<<15-1 {
-			return // written shorter, or not at all, by us
+			return // our encoder writes a shorter form, or rejects the message
 		}
 		again, err := m.AppendTo(nil)
 		must.OK(t, err)
@@ -152,7 +152,7 @@ func FuzzBody(f *testing.F) {
 	f.Add([]byte(`{a:1,'b':"x",3:[{},null,],{"x":1}:{}}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var h Heartbeat
-		_ = DecodeBody(body, &h) // must only not panic
+		_ = DecodeBody(body, &h) // must not panic
 		strict, err := strictJSON(body)
 		if err != nil {
 			return

@@ -40,8 +40,8 @@ func decodeBinaryHeader(b []byte, c *Command) error {
 	return err
 }
 
-// decodeBinaryFields makes one string of all the fields and cuts names and values out of it. Those that are no UTF-8 are read as
-// Java reads them.
+// decodeBinaryFields copies all fields into one string and slices names and values from it. Invalid UTF-8 is decoded as
+// in Java.
 func decodeBinaryFields(b []byte) (Fields, error) {
 	if len(b) == 0 {
 		return nil, nil
@@ -69,10 +69,10 @@ func decodeBinaryFields(b []byte) (Fields, error) {
 	return fields, nil
 }
 
-// cutBinary cuts off bytes that follow their own length, which is two or four bytes wide and never negative.
+// cutBinary splits off a length-prefixed value. The length is unsigned and two or four bytes wide.
 func cutBinary(b []byte, width int) (value, rest []byte, err error) {
 	if len(b) < width {
-		return nil, nil, fmt.Errorf("%w: length field is cut off", ErrBadHeader)
+		return nil, nil, fmt.Errorf("%w: length field is truncated", ErrBadHeader)
 	}
 	length := uint64(binary.BigEndian.Uint16(b))
 	if width == 4 {
@@ -80,12 +80,12 @@ func cutBinary(b []byte, width int) (value, rest []byte, err error) {
 	}
 	b = b[width:]
 	if length > uint64(len(b)) {
-		return nil, nil, fmt.Errorf("%w: %d bytes announced, %d left", ErrBadHeader, length, len(b))
+		return nil, nil, fmt.Errorf("%w: declared length %d, but %d bytes remain", ErrBadHeader, length, len(b))
 	}
 	return b[:length], b[length:], nil
 }
 
-// appendBinaryHeader writes the compact header. Codes and versions are cut to 16 bits, which is all it has room for.
+// appendBinaryHeader appends the compact header. Code and version are truncated to the 16 bits that the format allows.
 func appendBinaryHeader(dst []byte, c *Command) ([]byte, error) {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(c.Code))
 	dst = append(dst, byte(c.Language))

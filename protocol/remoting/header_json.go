@@ -8,16 +8,16 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-// decodeJSONHeader reads the JSON header (class RemotingSerializable). Members that are not known are skipped, extension
-// fields that are numbers or literals are taken as their text, null members count as absent.
+// decodeJSONHeader decodes the JSON header (class RemotingSerializable). Unknown members are skipped, extension fields
+// that are numbers or literals are kept as text, and null members are treated as absent.
 //
-// Bytes that are no UTF-8 are read as Java reads them.
+// Invalid UTF-8 is decoded as in Java.
 func decodeJSONHeader(b []byte, c *Command) error {
 	p := scanner{s: text.Decode(string(b))}
 	c.Language = LanguageUnknown
 	err := p.object(func(name string) error { return p.headerMember(name, c) })
 	if err == nil && p.peek() != 0 {
-		err = p.fail("expected the end")
+		err = p.fail("expected end of input")
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadHeader, err)
@@ -51,7 +51,7 @@ func (p *scanner) headerMember(name string, c *Command) (err error) {
 	return err
 }
 
-// fields takes the object of extension fields, or null.
+// fields parses the extension fields object, or null.
 func (p *scanner) fields() (Fields, error) {
 	if p.peek() == 'n' {
 		_, err := p.bare()
@@ -106,7 +106,7 @@ func appendJSONHeader(dst []byte, c *Command) []byte {
 
 const hexDigits = "0123456789abcdef"
 
-// plainInJSON are the ASCII characters that a string holds as they are.
+// plainInJSON marks the ASCII characters that need no escaping in a JSON string.
 var plainInJSON = func() (plain [256]bool) {
 	for c := ' '; c < utf8.RuneSelf; c++ {
 		plain[c] = c != '"' && c != '\\'
@@ -114,7 +114,7 @@ var plainInJSON = func() (plain [256]bool) {
 	return plain
 }()
 
-// plainInJSONUntil is the place of the next byte that is not plainInJSON, or the end.
+// plainInJSONUntil returns the index of the next byte that is not plainInJSON, or len(s).
 func plainInJSONUntil(s string, i int) int {
 	for ; i+wordBytes <= len(s); i += wordBytes {
 		w := wordAt(s, i)
@@ -128,8 +128,8 @@ func plainInJSONUntil(s string, i int) int {
 	return i
 }
 
-// appendJSONString writes a string in double quotes. Only what JSON demands is escaped: quotes, backslashes and control
-// characters, and the two line separators that some readers take for the end of a line.
+// appendJSONString appends a double-quoted string. It escapes only quotes, backslashes and control characters, as JSON
+// requires, and U+2028 and U+2029, which some parsers treat as line endings.
 func appendJSONString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	start := 0

@@ -10,11 +10,12 @@ import (
 	"time"
 )
 
-// ErrMessageID says that a text is no offset message id.
+// ErrMessageID is returned for a string that is not an offset message id.
 var ErrMessageID = errors.New("not an offset message id")
 
-// OffsetMessageID is the id by which the server names a stored message: the store host and the physical offset, in upper
-// case hexadecimal, 32 digits with IPv4 and 56 with IPv6 (class MessageDecoder). Clients connect to the host in it.
+// OffsetMessageID returns the server-assigned id of a stored message: the store host and the physical offset in upper
+// case hexadecimal, 32 digits with IPv4 and 56 with IPv6 (class MessageDecoder). Clients connect to the host encoded in
+// the id.
 func OffsetMessageID(host netip.AddrPort, position int64) string {
 	var buf [28]byte
 	b := appendHost(buf[:0], host)
@@ -22,7 +23,7 @@ func OffsetMessageID(host netip.AddrPort, position int64) string {
 	return upperHex("", b)
 }
 
-// upperHex writes bytes in upper case hexadecimal behind a prefix.
+// upperHex returns prefix followed by b in upper case hexadecimal.
 func upperHex(prefix string, b []byte) string {
 	const digits = "0123456789ABCDEF"
 	var buf [64]byte
@@ -33,7 +34,7 @@ func upperHex(prefix string, b []byte) string {
 	return string(text)
 }
 
-// ParseOffsetMessageID takes an offset message id apart. Either case is accepted.
+// ParseOffsetMessageID parses an offset message id. It is case-insensitive.
 func ParseOffsetMessageID(id string) (host netip.AddrPort, position int64, err error) {
 	b, err := hex.DecodeString(id)
 	if err != nil || len(b) != 16 && len(b) != 28 {
@@ -48,8 +49,9 @@ func ParseOffsetMessageID(id string) (host netip.AddrPort, position int64, err e
 	return netip.AddrPortFrom(addr, uint16(port)), position, nil
 }
 
-// UniqueIDs makes client ids of messages (property UNIQ_KEY) for messages that came without one, in the layout of class
-// MessageClientIDSetter: IP, process id, an int32 that tells instances apart, ms since the month began, a counter.
+// UniqueIDs generates client message ids (property UNIQ_KEY) for messages that arrive without one, in the layout of
+// class MessageClientIDSetter: IP, process id, an int32 instance number, ms since the start of the month, and a
+// counter.
 type UniqueIDs struct {
 	prefix  string
 	now     func() time.Time

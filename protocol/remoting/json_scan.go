@@ -9,16 +9,16 @@ import (
 	"unicode/utf8"
 )
 
-// errJSON is the cause of every failure of the scanner.
+// errJSON is wrapped by every scanner error.
 var errJSON = errors.New("malformed JSON")
 
 // maxJSONDepth bounds the nesting of values. Real bodies nest five deep.
 const maxJSONDepth = 64
 
-// scanner walks over JSON as fastjson reads it: beside strict JSON it takes single-quoted strings and names without
-// quotes. It never goes back and never recurses deeper than maxJSONDepth.
+// scanner parses JSON as fastjson does: in addition to strict JSON it accepts single-quoted strings and unquoted names.
+// It never backtracks and never recurses deeper than maxJSONDepth.
 //
-// A generic decoder would cost several times more per request than all else that a send does in this package.
+// A generic decoder would cost several times more per request than all other work this package does for a send.
 type scanner struct {
 	s string
 	i int
@@ -44,7 +44,7 @@ func (p *scanner) peek() byte {
 	return 0
 }
 
-// accept takes the next byte if it is c.
+// accept consumes the next byte if it is c.
 func (p *scanner) accept(c byte) bool {
 	if p.peek() == c && p.i < len(p.s) {
 		p.i++
@@ -53,7 +53,7 @@ func (p *scanner) accept(c byte) bool {
 	return false
 }
 
-// object calls member with each member's name; member must take the value. A comma before the closing brace is allowed.
+// object calls member with each member's name; member must consume the value. A trailing comma is allowed.
 func (p *scanner) object(member func(name string) error) error {
 	if !p.accept('{') {
 		return p.fail("expected {")
@@ -76,7 +76,7 @@ func (p *scanner) object(member func(name string) error) error {
 	return nil
 }
 
-// name takes a member's name, quoted or bare.
+// name consumes a member's name, quoted or unquoted.
 func (p *scanner) name() (string, error) {
 	if c := p.peek(); c == '"' || c == '\'' {
 		return p.quoted()
@@ -84,7 +84,7 @@ func (p *scanner) name() (string, error) {
 	return p.bare()
 }
 
-// endsBare are the bytes that no number, literal or unquoted name holds.
+// endsBare marks the bytes that terminate a number, literal or unquoted name.
 var endsBare = func() (ends [256]bool) {
 	for _, c := range []byte(" \t\r\n,:{}[]\"'") {
 		ends[c] = true
@@ -92,7 +92,7 @@ var endsBare = func() (ends [256]bool) {
 	return ends
 }()
 
-// bare takes a run of bytes that belong to a number, a literal or an unquoted name.
+// bare consumes a number, a literal or an unquoted name.
 func (p *scanner) bare() (string, error) {
 	p.peek()
 	start := p.i
@@ -105,7 +105,7 @@ func (p *scanner) bare() (string, error) {
 	return p.s[start:p.i], nil
 }
 
-// quoted takes a string in either kind of quotes. Without escapes it is a part of the text, else a new string.
+// quoted consumes a single- or double-quoted string. It allocates only if the string contains escapes.
 func (p *scanner) quoted() (string, error) {
 	quote, start := p.s[p.i], p.i+1
 	end := plainUntil(p.s, start, quote)
@@ -116,13 +116,13 @@ func (p *scanner) quoted() (string, error) {
 	return p.s[start:end], nil
 }
 
-// escaped goes on with a string that is plain from start to end.
+// escaped continues parsing a string that has no escapes between start and end.
 func (p *scanner) escaped(quote byte, start, end int) (string, error) {
 	var unescaped strings.Builder
-	unescaped.Grow(end - start + 96) // what the properties of most messages have behind their first separator
+	unescaped.Grow(end - start + 96) // enough for most messages' properties after the first separator
 	for {
 		if p.i = end; end == len(p.s) {
-			return "", p.fail("string is not closed")
+			return "", p.fail("unterminated string")
 		}
 		p.i++
 		if unescaped.WriteString(p.s[start:end]); p.s[end] == quote {
@@ -135,7 +135,7 @@ func (p *scanner) escaped(quote byte, start, end int) (string, error) {
 	}
 }
 
-// plainUntil is the place of the next quote or backslash, or the end.
+// plainUntil returns the index of the next quote or backslash, or len(s).
 func plainUntil(s string, i int, quote byte) int {
 	for ; i+wordBytes <= len(s); i += wordBytes {
 		w := wordAt(s, i)
@@ -149,10 +149,10 @@ func plainUntil(s string, i int, quote byte) int {
 	return i
 }
 
-// escape takes what follows a backslash.
+// escape consumes the escape sequence after a backslash.
 func (p *scanner) escape(b *strings.Builder) error {
 	if p.i >= len(p.s) {
-		return p.fail("escape is cut off")
+		return p.fail("truncated escape sequence")
 	}
 	c := p.s[p.i]
 	p.i++
@@ -187,8 +187,8 @@ func (p *scanner) escape(b *strings.Builder) error {
 	return nil
 }
 
-// unicode takes the four digits of a \u escape and, after a high surrogate, the escape of the low one. Halves without
-// their other half become the replacement character.
+// unicode consumes the four digits of a \u escape and, after a high surrogate, the low surrogate's escape. Unpaired
+// surrogates become the replacement character.
 func (p *scanner) unicode(b *strings.Builder) error {
 	n, err := p.hex(4)
 	if err != nil {
@@ -219,7 +219,7 @@ func (p *scanner) lowSurrogate(high rune) rune {
 
 func (p *scanner) hex(digits int) (uint64, error) {
 	if len(p.s)-p.i < digits {
-		return 0, p.fail("escape is cut off")
+		return 0, p.fail("truncated escape sequence")
 	}
 	n, err := strconv.ParseUint(p.s[p.i:p.i+digits], 16, 16)
 	if err != nil {
@@ -229,8 +229,8 @@ func (p *scanner) hex(digits int) (uint64, error) {
 	return n, nil
 }
 
-// text takes a value of any kind and returns it as text: a string without its quotes, a number or literal as written, an
-// object or array as the JSON it is. null is reported as absent.
+// text consumes any value and returns it as text: a string without its quotes, a number or literal as written, and an
+// object or array as raw JSON. null is reported as absent.
 func (p *scanner) text() (value string, present bool, err error) {
 	switch p.peek() {
 	case '"', '\'':
@@ -248,7 +248,7 @@ func (p *scanner) text() (value string, present bool, err error) {
 	}
 }
 
-// skip takes a value and drops it.
+// skip consumes and discards a value.
 func (p *scanner) skip(depth int) error {
 	if depth == 0 {
 		return p.fail("nested too deep")
@@ -296,7 +296,7 @@ func (p *scanner) skipObject(depth int) error {
 	return nil
 }
 
-// int32 takes a number, or a string that holds one.
+// int32 consumes a number, or a string that contains one.
 func (p *scanner) int32() (int32, error) {
 	text, present, err := p.text()
 	if err != nil || !present {

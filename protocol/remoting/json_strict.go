@@ -10,19 +10,19 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-// ErrBody is the cause of every failure to decode a JSON body.
+// ErrBody is wrapped by every JSON body decoding error.
 var ErrBody = errors.New("request body")
 
 // MaxJSONBody bounds the JSON bodies that clients send; a heartbeat with a thousand subscriptions has about 300 KiB.
 const MaxJSONBody = 2 << 20
 
-// maxJSONObjects bounds what a decoded body can hold, which for a body of empty objects is far more than its bytes.
+// maxJSONObjects limits the memory of a decoded body, which for a body of empty objects far exceeds its encoded size.
 const maxJSONObjects = 10_000
 
-// DecodeBody reads a JSON body that a client wrote into v, which is a pointer to one of this package's body types. Beside
-// strict JSON it takes what fastjson and hand-written encoders emit: names without quotes, single quotes, numbers as
-// names, and objects as names, which become the text of that object. Bytes that are no UTF-8 are read as Java reads them, so
-// that a name is the same here and in a header.
+// DecodeBody decodes a client's JSON body into v, a pointer to one of this package's body types. In addition to strict
+// JSON it accepts the output of fastjson and hand-written encoders: unquoted keys, single quotes, numeric keys, and
+// object keys, which become the text of that object. Invalid UTF-8 is decoded as in Java, so that a name decodes
+// identically in a body and in a header.
 func DecodeBody(body []byte, v any) error {
 	if len(body) > MaxJSONBody {
 		return fmt.Errorf("%w: %d bytes of JSON, limit %d", ErrBody, len(body), MaxJSONBody)
@@ -47,24 +47,24 @@ func wrapBody(err error) error {
 	return fmt.Errorf("%w: %w", ErrBody, err)
 }
 
-// strictJSON rewrites fastjson's dialect as JSON. The result is at most a small multiple of the input: an object that is
-// a name is quoted once, and may hold no further object as a name.
+// strictJSON rewrites fastjson's dialect as JSON. The result is at most a small multiple of the input, because an
+// object used as a key is quoted once and cannot itself contain an object key.
 func strictJSON(loose []byte) ([]byte, error) {
 	r := rewriter{scanner: scanner{s: string(loose)}, out: make([]byte, 0, len(loose)+len(loose)/4)}
 	if err := r.value(maxJSONDepth); err != nil {
 		return nil, err
 	}
 	if r.peek() != 0 {
-		return nil, r.fail("expected the end")
+		return nil, r.fail("expected end of input")
 	}
 	return r.out, nil
 }
 
-// rewriter copies what the scanner reads into out, as strict JSON.
+// rewriter copies the scanner's input to out as strict JSON.
 type rewriter struct {
 	scanner
 	out    []byte
-	asName bool // inside an object that is a name
+	asName bool // inside an object that is used as a key
 }
 
 func (r *rewriter) value(depth int) error {
@@ -123,7 +123,7 @@ func (r *rewriter) memberName(depth int) error {
 		return err
 	}
 	if r.asName {
-		return r.fail("an object as a name within an object as a name")
+		return r.fail("object key nested in another object key")
 	}
 	start := len(r.out)
 	r.asName = true
@@ -134,7 +134,7 @@ func (r *rewriter) memberName(depth int) error {
 	return err
 }
 
-// literal copies numbers, true, false and null, and makes a string of everything else.
+// literal copies numbers, true, false and null, and quotes any other token.
 func (r *rewriter) literal() error {
 	text, err := r.bare()
 	if err != nil {
@@ -168,13 +168,13 @@ func (n *Number) UnmarshalJSON(b []byte) error {
 	}
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil || v != float64(int64(v)) {
-		return fmt.Errorf("%q is no whole number", clip(text))
+		return fmt.Errorf("%q is not an integer", clip(text))
 	}
 	*n = Number(v)
 	return nil
 }
 
-// Bool is a truth value in a client's body, written as a literal, a string or 0 and 1.
+// Bool is a boolean in a client's body, written as a literal, a string, or 0 or 1.
 type Bool bool
 
 // UnmarshalJSON accepts true, false, their strings, 0 and 1, and null.
@@ -200,7 +200,7 @@ func unquote(b []byte) string {
 	return string(b)
 }
 
-// enumName resolves a value that Java wrote by name and others by ordinal.
+// enumName resolves an enum value, which Java writes by name and other clients by ordinal.
 func enumName(b []byte, names []string) string {
 	text := unquote(b)
 	if n, err := strconv.ParseUint(text, 10, 8); err == nil && int(n) < len(names) {

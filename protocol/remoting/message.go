@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// Magic codes of stored messages: they differ in the width of the topic's length (classes MessageVersion and
-// CommitLog). Writers take the second only for topics that do not fit the first: old clients don't know it.
+// Magic codes of stored messages. They differ in the width of the topic length field (classes MessageVersion and
+// CommitLog). MagicV2 is written only for topics too long for MagicV1, because old clients do not support it.
 const (
 	MagicV1 uint32 = 0xDAA320A7
 	MagicV2 uint32 = 0xDAA320AB
@@ -25,9 +25,9 @@ const messageFixed = 91
 
 // Errors of the message codec.
 var (
-	ErrShortMessage = errors.New("message is cut off")
+	ErrShortMessage = errors.New("message is truncated")
 	ErrBadMessage   = errors.New("message is malformed")
-	ErrLongMessage  = errors.New("message can't be written in RocketMQ's layout")
+	ErrLongMessage  = errors.New("message exceeds the size limits of RocketMQ's format")
 )
 
 // Message is a message in the layout in which RocketMQ stores it and sends it to consumers (class MessageDecoder).
@@ -35,9 +35,9 @@ var (
 // A decoded message shares Body with the bytes it was read from.
 type Message struct {
 	QueueID        int32
-	Flag           int32 // the user's own
+	Flag           int32 // application-defined
 	QueueOffset    int64
-	PhysicalOffset int64 // the position that offset message ids name
+	PhysicalOffset int64 // the position encoded in offset message ids
 	SysFlag        int32
 	BornTime       int64 // ms
 	BornHost       netip.AddrPort
@@ -65,11 +65,11 @@ func (m *Message) Size() int {
 	return size
 }
 
-// AppendTo appends the encoded message to dst. The host bits of SysFlag are set to what the hosts are; the body's CRC is
-// computed. It fails with ErrLongMessage if topic, properties or body don't fit their length fields.
+// AppendTo appends the encoded message to dst. It sets the host bits of SysFlag from the hosts' address families and
+// computes the body's CRC. It returns ErrLongMessage if the topic, properties or body overflow their length fields.
 func (m *Message) AppendTo(dst []byte) ([]byte, error) { return m.AppendWith(dst, nil) }
 
-// AppendWith is AppendTo with further encoded properties, which stand before the message's own.
+// AppendWith is AppendTo with additional encoded properties, which are written before the message's own.
 func (m *Message) AppendWith(dst, further []byte) ([]byte, error) {
 	properties := len(further) + len(m.Properties)
 	if len(m.Topic) > math.MaxInt16 || properties > MaxPropertiesBytes || len(m.Body) > math.MaxInt32-1<<17 {
@@ -119,7 +119,7 @@ func (m *Message) hostBits() int32 {
 	return flag
 }
 
-// isV6 reports whether a host takes sixteen bytes. Addresses that are IPv4 in IPv6's clothes take four.
+// isV6 reports whether a host is encoded in sixteen bytes. IPv4-mapped IPv6 addresses are encoded in four.
 func isV6(host netip.AddrPort) bool { return host.Addr().Is6() && !host.Addr().Is4In6() }
 
 // appendHost writes an address and an int32 port. An address that is not set is written as 0.0.0.0.
@@ -137,7 +137,7 @@ func appendHost(dst []byte, host netip.AddrPort) []byte {
 	return binary.BigEndian.AppendUint32(dst, uint32(host.Port()))
 }
 
-// DecodeMessage reads one message from the front of b and returns what follows it. The CRC of the body is checked.
+// DecodeMessage decodes the first message in b and returns the remaining bytes. It verifies the body's CRC.
 func DecodeMessage(b []byte) (m Message, rest []byte, err error) {
 	topic, properties, rest, err := m.decode(b)
 	if err != nil {
@@ -147,14 +147,14 @@ func DecodeMessage(b []byte) (m Message, rest []byte, err error) {
 	return m, rest, nil
 }
 
-// NextBody is DecodeMessage for those who want nothing but the body.
+// NextBody is like DecodeMessage but returns only the body.
 func NextBody(b []byte) (body, rest []byte, err error) {
 	var m Message
 	_, _, rest, err = m.decode(b)
 	return m.Body, rest, err
 }
 
-// decode reads all but the strings, which it returns.
+// decode sets every field except the topic and properties, which it returns as bytes.
 func (m *Message) decode(b []byte) (topic, properties, rest []byte, err error) {
 	size, ok := peekSize(b)
 	if !ok {
@@ -182,16 +182,16 @@ func (m *Message) decode(b []byte) (topic, properties, rest []byte, err error) {
 	properties = r.take(int64(r.u16()))
 	switch {
 	case r.short:
-		return nil, nil, nil, fmt.Errorf("%w: its fields need more than its %d bytes", ErrBadMessage, size)
+		return nil, nil, nil, fmt.Errorf("%w: fields exceed the declared size of %d bytes", ErrBadMessage, size)
 	case len(r.b) != 0:
-		return nil, nil, nil, fmt.Errorf("%w: %d bytes left over in it", ErrBadMessage, len(r.b))
+		return nil, nil, nil, fmt.Errorf("%w: %d trailing bytes", ErrBadMessage, len(r.b))
 	case crc != crc32.ChecksumIEEE(m.Body)&0x7FFFFFFF:
 		return nil, nil, nil, fmt.Errorf("%w: body does not match its CRC", ErrBadMessage)
 	}
 	return topic, properties, b[size:], nil
 }
 
-// peekSize returns the size that a record announces, if it can be true.
+// peekSize returns a record's declared size and whether that size is valid for b.
 func peekSize(b []byte) (size int, ok bool) {
 	if len(b) < 4 {
 		return 0, false
@@ -200,7 +200,7 @@ func peekSize(b []byte) (size int, ok bool) {
 	return size, size >= 4 && size <= len(b)
 }
 
-// reader cuts fields off b. A field that is not there is zero and sets short, for good.
+// reader consumes fields from b. Reading past the end returns zero and sets short permanently.
 type reader struct {
 	b     []byte
 	short bool

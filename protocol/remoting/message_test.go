@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// The bytes of one message, field by field, so that a mistake that reader and writer share would show.
+// Checks the bytes of one message field by field, to catch a bug shared by the encoder and the decoder.
 func TestMessageBytes(t *testing.T) {
 	m := Message{QueueID: 3, Flag: 7, QueueOffset: 11, PhysicalOffset: 13, SysFlag: SysTransactionCommit, BornTime: 17,
 		BornHost: netip.MustParseAddrPort("10.0.0.1:258"), StoreTime: 19, StoreHost: netip.MustParseAddrPort("10.0.0.2:10911"),

@@ -7,15 +7,15 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// counters count requests by code. A code is shown from its first request on, and only if it has a name: what a client
-// makes up is counted as "other".
+// counters holds request metrics by code. A code is exported from its first request on. Unknown codes are counted as
+// "other".
 type counters struct {
 	requests *metrics.CounterFamily
 	seconds  *metrics.HistogramFamily
-	byCode   sync.Map // RequestCode → *counted
+	byCode   sync.Map // RequestCode → *codeMetrics
 }
 
-// counted is what is counted of one code.
+// codeMetrics holds the metrics of one request code.
 type counted struct {
 	requests metrics.Counter
 	seconds  metrics.Histogram
@@ -26,7 +26,7 @@ func newCounters(r *metrics.Registry, held func() float64) *counters {
 	return &counters{
 		requests: r.Counters("duolog_remoting_requests_total", "RocketMQ remoting requests by code.", "code"),
 		seconds: r.Histograms("duolog_remoting_request_seconds",
-			"Time from a decoded RocketMQ request to its queued answer, waits included.", metrics.Latencies, "code"),
+			"Time from decoding a RocketMQ request to queuing its response, including waits.", metrics.Latencies, "code"),
 	}
 }
 

@@ -9,14 +9,14 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Values that a listener for this protocol should give to wire: the frame limit of upstream's decoder
-// (com.rocketmq.remoting.frameMaxLength) and the idle time of both upstream sides.
+// Listener defaults for this protocol: the frame limit of Apache RocketMQ's decoder
+// (com.rocketmq.remoting.frameMaxLength) and the idle timeout of its clients and servers.
 const (
 	MaxFrameBytes = 16 << 20
 	IdleTimeout   = 120 * time.Second
 )
 
-// ListenerOptions returns wire's options with the values of this protocol filled in where o leaves them open.
+// ListenerOptions returns o with this protocol's defaults applied to unset fields.
 func ListenerOptions(o wire.Options) wire.Options {
 	if o.Speaks == "" {
 		o.Speaks = wire.RocketMQ
@@ -30,24 +30,25 @@ func ListenerOptions(o wire.Options) wire.Options {
 	return o
 }
 
-// Options are the bounds of a Server.
+// Options configures a Server.
 type Options struct {
-	// MaxRequests is how many requests of one connection may be unanswered, long polls not counted. At the bound the
-	// connection is not read until one is answered.
+	// MaxRequests limits the in-flight requests per connection, excluding long polls. At the limit, the server stops
+	// reading from the connection until a request finishes.
 	MaxRequests int
-	// MaxRequestBytes is how many bytes of frames those requests may hold. One frame is always read.
+	// MaxRequestBytes limits the total frame size of those requests. At least one frame is always read.
 	MaxRequestBytes int64
-	// MaxHeld bounds the pulls of one connection that are held until messages arrive. Further ones are answered with SYSTEM_BUSY.
+	// MaxHeld limits the held pulls (long polls) per connection. Further pulls are rejected with SYSTEM_BUSY.
 	MaxHeld int
-	// MaxHeldTotal is the same over all connections of the server.
+	// MaxHeldTotal limits the held pulls across all connections.
 	MaxHeldTotal int
-	// MaxCalls is how many requests of this side may wait for one client's answers.
+	// MaxCalls limits the pending server-initiated requests per client.
 	MaxCalls int
-	// SlowAfter says how long a request may take before a line of the log tells where the time went; nil or 0: there are no such lines.
+	// SlowAfter returns the threshold above which a request is logged with its timing breakdown. nil or 0 disables the
+	// slow request log.
 	SlowAfter func() time.Duration
-	// Logger gets a line for every connection that ends in an error of the protocol.
+	// Logger logs every connection that is closed by a protocol error.
 	Logger *slog.Logger
-	// Metrics shows what the server counts; nil: counted, shown nowhere.
+	// Metrics is the registry for the server's metrics. If nil, they are not exported.
 	Metrics *metrics.Registry
 }
 
@@ -63,7 +64,7 @@ func DefaultOptions() Options {
 	}
 }
 
-// Validate reports the first option that makes no sense.
+// Validate returns an error for the first invalid option.
 func (o Options) Validate() error {
 	switch {
 	case o.MaxRequests < 1 || o.MaxRequestBytes < 1:

@@ -12,9 +12,9 @@ type PopHeader struct {
 	Group           string
 	Topic           string
 	Broker          string
-	QueueID         int32 // negative: any of the broker
+	QueueID         int32 // negative: any queue of the broker
 	MaxMessages     int32
-	InvisibleMillis int64 // how long others don't get the messages
+	InvisibleMillis int64 // how long the messages are hidden from other consumers
 	PollMillis      int64 // how long the server may wait
 	InitMode        int32 // PopFromMin or PopFromMax
 	ExpressionType  string
@@ -24,10 +24,11 @@ type PopHeader struct {
 	ByMessageGroup  bool // see ByMessageGroupField
 }
 
-// ByMessageGroupField is a field of our own: a pop in order waits only for the messages of the same message group. The gRPC door sets it.
+// ByMessageGroupField is a duolog extension, set by the gRPC server: an ordered pop is blocked only by in-flight
+// messages of the same message group.
 const ByMessageGroupField = "duologByMessageGroup"
 
-// Where a group begins that is new to a queue (class ConsumeInitMode).
+// Start positions for a group that has not consumed a queue before (class ConsumeInitMode).
 const (
 	PopFromMin = 0
 	PopFromMax = 1
@@ -54,14 +55,15 @@ func DecodePop(c *Command) (PopHeader, error) {
 	return h, r.Err()
 }
 
-// PopHandle names a message that was popped, and the pop that brought it. Clients make it of what the answer says (class ExtraInfoUtil), have it as the
-// property POP_CK, and settle the message by it.
+// PopHandle is the receipt handle of a popped message: it identifies the message and the pop that delivered it. Clients
+// build it from the response (class ExtraInfoUtil), store it in the property POP_CK, and use it to acknowledge the
+// message.
 type PopHandle struct {
-	StartOffset     int64 // of those that the pop brought of the queue
+	StartOffset     int64 // first offset that the pop delivered from the queue
 	PopTime         int64 // ms
 	InvisibleMillis int64
-	ReviveQueue     int32  // tells apart what was popped at the same time; OrderedPop: in order
-	Retry           string // the kind of topic that has the message: PopNormal and so on
+	ReviveQueue     int32  // distinguishes pops with the same PopTime; OrderedPop for ordered pops
+	Retry           string // kind of topic that holds the message, such as PopNormal
 	Broker          string
 	QueueID         int32
 	Offset          int64
@@ -75,10 +77,10 @@ const (
 	PopRetryV2 = "2" // %RETRY%group+topic
 )
 
-// PropertyPopHandle is the property that has the handle. Brokers set it in messages of retry topics.
+// PropertyPopHandle is the property that holds the handle. Brokers set it on messages from retry topics.
 const PropertyPopHandle = "POP_CK"
 
-// String is the handle as clients have it.
+// String returns the handle in the clients' format.
 func (h *PopHandle) String() string {
 	b := make([]byte, 0, 128)
 	for _, n := range [...]int64{h.StartOffset, h.PopTime, h.InvisibleMillis, int64(h.ReviveQueue)} {
@@ -91,16 +93,16 @@ func (h *PopHandle) String() string {
 	return string(b)
 }
 
-// OrderedPop is the number by which clients know messages that were popped in order (KeyBuilder.POP_ORDER_REVIVE_QUEUE).
+// OrderedPop is the ReviveQueue value that marks messages from an ordered pop (KeyBuilder.POP_ORDER_REVIVE_QUEUE).
 const OrderedPop = 999
 
-// ErrHandle says that a handle is none.
-var ErrHandle = errors.New("the message's handle (extraInfo) is not one of a popped message")
+// ErrHandle is returned for a malformed handle.
+var ErrHandle = errors.New("invalid receipt handle (extraInfo)")
 
 // ParsePopHandle reads a handle. The offset may be missing.
 func ParsePopHandle(text string) (PopHandle, error) {
 	count := strings.Count(text, " ") + 1
-	if count < 7 || count > 9 { // the ninth is the proxy's
+	if count < 7 || count > 9 { // the proxy adds the ninth field
 		return PopHandle{}, fmt.Errorf("%w: %q", ErrHandle, clip(text))
 	}
 	fields, numbers, rest := [9]string{}, [9]int64{}, text
@@ -125,7 +127,7 @@ func ParsePopHandle(text string) (PopHandle, error) {
 	}, nil
 }
 
-// AppendStartOffset adds a queue to the field startOffsetInfo. A queue may be there once.
+// AppendStartOffset adds a queue to the field startOffsetInfo. Each queue may appear only once.
 func AppendStartOffset(dst, retry string, queue int32, first int64) string {
 	return fmt.Sprintf("%s%s %d %d", separated(dst), retry, queue, first)
 }
@@ -152,7 +154,7 @@ type BatchAck struct {
 	Acks   []BatchAckEntry `json:"acks"`
 }
 
-// BatchAckEntry acknowledges messages of one queue that one pop has brought (class BatchAck).
+// BatchAckEntry acknowledges messages of one queue that were delivered by one pop (class BatchAck).
 type BatchAckEntry struct {
 	Group       string `json:"c"`
 	Topic       string `json:"t"`
@@ -161,7 +163,7 @@ type BatchAckEntry struct {
 	StartOffset int64  `json:"so"`
 	ReviveQueue int32  `json:"rq"`
 	PopTime     int64  `json:"pt"`
-	Bits        []byte `json:"b"` // bit n stands for the offset n behind StartOffset, the lowest bit of a byte first
+	Bits        []byte `json:"b"` // bit n is offset StartOffset+n, least significant bit first
 }
 
 // Modes in which a group gets messages (class MessageRequestMode).
@@ -170,21 +172,22 @@ const (
 	ModePop  = "POP"
 )
 
-// RequestMode says in which mode a group gets the messages of a topic (class SetMessageRequestModeRequestBody).
+// RequestMode is the mode in which a group consumes a topic (class SetMessageRequestModeRequestBody).
 type RequestMode struct {
 	Group string `json:"consumerGroup"`
 	Mode  string `json:"mode"`
-	// ShareQueues is with how many of the next members each one shares its queues; 0: all share all.
+	// ShareQueues is the number of following members with which each member shares its queues; 0 means that all members
+	// share all queues.
 	ShareQueues int32  `json:"popShareQueueNum"`
 	Topic       string `json:"topic"`
 }
 
-// RequestModes are those of all groups by topic and group (class MessageRequestModeSerializeWrapper).
+// RequestModes holds the request modes of all groups, by topic and group (class MessageRequestModeSerializeWrapper).
 type RequestModes struct {
 	Modes map[string]map[string]RequestMode `json:"messageRequestModeMap"`
 }
 
-// AssignmentQuery asks for a member's share of a topic's queues (class QueryAssignmentRequestBody).
+// AssignmentQuery requests the queues of a topic that are assigned to a member (class QueryAssignmentRequestBody).
 type AssignmentQuery struct {
 	ClientID string       `json:"clientId"`
 	Group    string       `json:"consumerGroup"`
@@ -193,41 +196,42 @@ type AssignmentQuery struct {
 	Topic    string       `json:"topic"`
 }
 
-// Assignments are a member's share. Without the list the client keeps what it has.
+// Assignments lists a member's assigned queues. If the list is omitted, the client keeps its current assignment.
 type Assignments struct {
 	Queues []Assignment `json:"messageQueueAssignments,omitzero"`
 }
 
-// Assignment is a queue, or with a negative number all of a broker, and the mode in which the member gets its messages (class MessageQueueAssignment).
+// Assignment is an assigned queue and its request mode (class MessageQueueAssignment). A negative queue id means all
+// queues of the broker.
 type Assignment struct {
 	Queue MessageQueue `json:"messageQueue"`
 	Mode  string       `json:"mode"`
 }
 
-// LentList is the body of an answer to DUOLOG_LIST_LENT.
+// LeaseList is the response body of DUOLOG_LIST_LENT.
 type LentList struct {
 	Queues []LentQueue `json:"queues"`
 }
 
-// LentQueue says what the members of a group have of a queue, and have not acknowledged.
+// LeasedQueue describes a group's in-flight (delivered but unacknowledged) messages in one queue.
 type LentQueue struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Out       int    `json:"out"`     // not acknowledged
-	Waiting   int    `json:"waiting"` // of those, for the next member
-	First     int64  `json:"first"`   // offset of the first of them
-	Since     int64  `json:"since"`   // when that was delivered last, ms
-	Times     int    `json:"times"`   // how often
+	Out       int    `json:"out"`     // number of unacknowledged messages
+	Waiting   int    `json:"waiting"` // of those, the number available for redelivery
+	First     int64  `json:"first"`   // offset of the first unacknowledged message
+	Since     int64  `json:"since"`   // time of its last delivery, in ms
+	Times     int    `json:"times"`   // its delivery count
 
 	Holders []LentHolder `json:"holders,omitempty"`
 }
 
-// LentHolder is a member of a group with the messages that it has of a queue.
+// LeaseHolder describes one group member's in-flight messages in a queue.
 type LentHolder struct {
-	Member string `json:"member"` // "": an earlier leader delivered them
+	Member string `json:"member"` // "" if a previous leader delivered the messages
 	Out    int    `json:"out"`
 	First  int64  `json:"first"` // offset
-	Since  int64  `json:"since"` // when it got the one that it has had longest, ms
+	Since  int64  `json:"since"` // delivery time of its oldest message, in ms
 	Times  int    `json:"times"` // the highest delivery count among them
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Separators of encoded properties: name, nameEnd, value, valueEnd, and so on, without any escaping
-// (class MessageDecoder). Names and values that hold them can't be told apart any more.
+// Separators of encoded properties: name, NameEnd, value, ValueEnd, repeated, without escaping (class MessageDecoder).
+// Names and values that contain a separator cannot be decoded correctly.
 const (
 	NameEnd  = '\x01'
 	ValueEnd = '\x02'
@@ -17,11 +17,11 @@ const (
 // MaxPropertiesBytes is the longest encoding of properties that a message can carry: its length is an int16.
 const MaxPropertiesBytes = 1<<15 - 1
 
-// ErrLongProperties says that encoded properties are longer than MaxPropertiesBytes.
+// ErrLongProperties is returned for encoded properties longer than MaxPropertiesBytes.
 var ErrLongProperties = errors.New("properties are too long")
 
-// Properties yields the names and values of encoded properties in order. Pieces without a name, without a value or
-// without a separator are skipped, as upstream's reader skips them; the last value need not be closed.
+// Properties yields the names and values of encoded properties in order. As in Apache RocketMQ, entries without a name,
+// value or separator are skipped, and the last value need not be terminated.
 func Properties(encoded string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		for len(encoded) > 0 {
@@ -49,7 +49,7 @@ func AppendProperty(dst []byte, name, value string) []byte {
 // PropertySize is the number of bytes that AppendProperty appends.
 func PropertySize(name, value string) int { return len(name) + len(value) + 2 }
 
-// CheckProperties reports encoded properties of so many bytes that can't be stored with a message.
+// CheckProperties returns an error if encoded properties of the given size are too large for a message.
 func CheckProperties(size int) error {
 	if size > MaxPropertiesBytes {
 		return fmt.Errorf("%w: %d bytes, limit %d", ErrLongProperties, size, MaxPropertiesBytes)

@@ -5,7 +5,7 @@ type PullHeader struct {
 	Group          string
 	Topic          string
 	QueueID        int32
-	Offset         int64 // first offset wanted
+	Offset         int64 // first offset to read
 	MaxMessages    int32
 	SysFlag        int32 // PullCommitOffset and the others
 	CommitOffset   int64
@@ -14,7 +14,7 @@ type PullHeader struct {
 	Subscription   string
 	ExpressionType string // "", TAG or SQL92
 	MaxBytes       int32  // 0: the server's limit
-	Broker         string // name of the broker meant, "" from old clients
+	Broker         string // target broker name; "" from old clients
 }
 
 // DecodePull reads the header of a pull request, codes 11 and 361.

@@ -6,24 +6,26 @@ import (
 	"github.com/duolog/duolog/internal/memory"
 )
 
-// One sync of the log ends the wait of many requests. A goroutine for each would spread their answers over all processors, only to bring them
-// together again for one write. So requests that wait for an Event have none: one goroutine of their connection answers all that are ready.
+// One log sync completes many requests. With a goroutine per request, the responses would be spread over all processors
+// only to be gathered again for one write. Requests that wait for an Event therefore have no goroutine: a single
+// goroutine per connection responds to all that are ready.
 
-// An Event is what an answer waits for.
+// An Event is a condition that a deferred response waits for.
 type Event interface {
-	// Then calls f once, when the event has happened: at once, or on any goroutine. Quick says that the answer can be made without another wait.
+	// Then calls f once, after the event has occurred, either inline or on any goroutine. quick is true if the response
+	// can be built without blocking.
 	Then(f func(quick bool))
 }
 
-// awaited are the requests of a connection whose answers wait for an Event.
+// pendingRequests holds the requests of a connection that wait for an Event.
 type awaited struct {
 	mu        sync.Mutex // guards what follows
 	waiting   map[*Request]struct{}
 	ready     []*Request
-	answering bool // a goroutine runs answerReady
+	answering bool // a goroutine is running respondReady
 }
 
-// await has a request answered when its event has happened.
+// await schedules the response to a request for when its event occurs.
 func (c *Conn) await(r *Request) {
 	a := &c.awaited
 	a.mu.Lock()
@@ -35,7 +37,7 @@ func (c *Conn) await(r *Request) {
 	r.answer.event.Then(func(quick bool) { c.happened(r, quick) })
 }
 
-// happened ends a request's wait, unless giveUp has. It waits for nothing.
+// onEvent ends a request's wait, unless abandonWaits already has. It does not block.
 func (c *Conn) happened(r *Request, quick bool) {
 	a := &c.awaited
 	a.mu.Lock()
@@ -54,7 +56,8 @@ func (c *Conn) happened(r *Request, quick bool) {
 	}
 }
 
-// giveUp ends all waits when the connection's context has ended. An event may be long in coming, and the frames are needed.
+// abandonWaits ends all waits after the connection's context is canceled. An event can take a long time, and the frames
+// must be released.
 func (c *Conn) giveUp() {
 	a := &c.awaited
 	a.mu.Lock()
@@ -65,7 +68,7 @@ func (c *Conn) giveUp() {
 	a.waiting = nil
 }
 
-// answerReady answers requests until none is ready.
+// respondReady responds to requests until none is ready.
 func (c *Conn) answerReady() {
 	a := &c.awaited
 	var ready []*Request
@@ -82,10 +85,10 @@ func (c *Conn) answerReady() {
 	}
 }
 
-// usualAnswerBytes is enough for the answer to a send.
+// typicalResponseBytes is enough for the response to a send.
 const usualAnswerBytes = 384
 
-// answerTogether writes the answers to some requests in one piece.
+// respondBatch sends the responses to several requests in one write.
 func (c *Conn) answerTogether(ready []*Request) {
 	block := new(memory.Block)
 	out := block.Allocate(len(ready) * usualAnswerBytes)[:0]
@@ -102,7 +105,8 @@ func (c *Conn) answerTogether(ready []*Request) {
 	}
 }
 
-// appendAnswer appends the frame that answers a request, if one does. After a panic it returns nothing: the connection is closed.
+// appendResponse appends the request's response frame, if there is one. After a panic it returns nil and the connection
+// is closed.
 func (c *Conn) appendAnswer(out []byte, r *Request) []byte {
 	defer c.survive(r)
 	answer := c.outcome(r)

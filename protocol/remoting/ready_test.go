@@ -8,12 +8,12 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// events hands a test the functions by which it lets events happen.
+// events is an Event that passes its callbacks to the test, which triggers them.
 type events chan func(quick bool)
 
 func (e events) Then(f func(quick bool)) { e <- f }
 
-// serveEvents answers each request by answer when the test lets its event happen.
+// serveEvents starts a server that calls respond for each request once the test triggers its event.
 func serveEvents(t *testing.T, answer func(context.Context, *Request) *Command) (*wire.Listener, *funcHandler, events) {
 	e := make(events, 16)
 	l, h := startServer(t, DefaultOptions(), func(r *Request) Answer {
@@ -46,7 +46,7 @@ func TestAnswersFollowTheirEvents(t *testing.T) {
 			}
 		}
 	}
-	happen[0](false) // it waits on, and holds nobody up
+	happen[0](false) // keeps waiting without blocking other requests
 	happen[4](true)
 	happen[2](true)
 	happen[3](true)
@@ -58,7 +58,7 @@ func TestAnswersFollowTheirEvents(t *testing.T) {
 	bubble.Eventually(t, func() bool { return l.Budget().Used() == 0 })
 }
 
-// A log without a majority may never tell. What a client that is gone has sent must not wait for it.
+// A log without a quorum may never complete the event. Requests of a disconnected client must not wait for it.
 func TestEventsAreGivenUpWithTheClient(t *testing.T) {
 	ended := make(chan error, 2)
 	l, h, e := serveEvents(t, func(ctx context.Context, _ *Request) *Command {
@@ -108,7 +108,7 @@ func TestPanicAfterAnEventEndsItsConnection(t *testing.T) {
 	<-h.closed
 }
 
-// What Then adds may wait, so it must not run where other answers are made.
+// The function passed to Then may block, so it must not run on the goroutine that builds other responses.
 func TestThenForgetsTheEvent(t *testing.T) {
 	a := Deferred(func(context.Context) *Command { return nil }).After(make(events))
 	if a.Then(func(context.Context, *Command) {}).event != nil {

@@ -6,11 +6,11 @@ import (
 	"strconv"
 )
 
-// RequestCode says what a request asks for (class RequestCode).
+// RequestCode identifies the operation of a request (class RequestCode).
 type RequestCode int32
 
-// Request codes that clients, tools and servers use among each other. Codes of brokers' and controllers' own traffic are
-// left out where nobody can meet them here.
+// Request codes used by clients, tools and servers. Internal broker and controller codes that duolog never receives are
+// omitted.
 const (
 	SendMessage                          RequestCode = 10
 	PullMessage                          RequestCode = 11
@@ -189,7 +189,7 @@ const (
 	TriggerLiteDispatch                  RequestCode = 200079
 )
 
-// Codes that RocketMQ does not have, for duolog's own command line.
+// duolog extensions, used by its command line.
 const (
 	ListDelayed    RequestCode = 70001
 	DeliverDelayed RequestCode = 70002
@@ -388,7 +388,7 @@ var requestNames = map[RequestCode]string{
 	TriggerLiteDispatch:                  "TRIGGER_LITE_DISPATCH",
 }
 
-// String returns the upstream name of the code, or its number.
+// String returns the Apache RocketMQ name of the code, or its number.
 func (c RequestCode) String() string {
 	if name, ok := requestNames[c]; ok {
 		return name
@@ -396,5 +396,5 @@ func (c RequestCode) String() string {
 	return strconv.Itoa(int(c))
 }
 
-// RequestCodes returns every request code that has a name here, in order.
+// RequestCodes returns all known request codes in ascending order.
 func RequestCodes() []RequestCode { return slices.Sorted(maps.Keys(requestNames)) }

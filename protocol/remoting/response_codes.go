@@ -2,10 +2,10 @@ package remoting
 
 import "strconv"
 
-// ResponseCode says how a request ended (class ResponseCode).
+// ResponseCode is the status of a response (class ResponseCode).
 type ResponseCode int32
 
-// Response codes that this side sends or understands.
+// Response codes that duolog sends or handles.
 const (
 	Success                   ResponseCode = 0
 	SystemError               ResponseCode = 1
@@ -92,7 +92,7 @@ var responseNames = map[ResponseCode]string{
 	ControllerElectionFailed:    "CONTROLLER_ELECT_MASTER_FAILED",
 }
 
-// String returns the upstream name of the code, or its number.
+// String returns the Apache RocketMQ name of the code, or its number.
 func (c ResponseCode) String() string {
 	if name, ok := responseNames[c]; ok {
 		return name

@@ -4,27 +4,27 @@ package remoting
 type SendHeader struct {
 	ProducerGroup     string
 	Topic             string
-	DefaultTopic      string // topic whose settings a new topic takes, TBW102
-	DefaultQueues     int32  // queues wanted for a new topic
+	DefaultTopic      string // template for an auto-created topic, TBW102
+	DefaultQueues     int32  // queue count for an auto-created topic
 	QueueID           int32  // negative: the server's choice
 	SysFlag           int32
 	BornTime          int64 // ms
 	Flag              int32
 	Properties        string // encoded
 	ReconsumeTimes    int32
-	MaxReconsumeTimes int32 // 0 if the client did not say
+	MaxReconsumeTimes int32 // 0 if the client omitted it
 	HasMaxReconsume   bool
 	UnitMode          bool
 	Batch             bool
-	Broker            string // name of the broker meant, "" from old clients
+	Broker            string // target broker name; "" from old clients
 	FromKafka         bool   // see FromKafkaField
 }
 
-// FromKafkaField is what a send request of ours may have besides: the properties are headers that a Kafka client wrote, and so data. None of
-// them delays the message, and it gets no unique id.
+// FromKafkaField is a duolog extension of send requests. It marks the properties as headers written by a Kafka client,
+// which are plain data: no property delays the message, and no unique id is added.
 const FromKafkaField = "fromKafka"
 
-// Names of the fields in the two spellings of the header; the second saves bytes.
+// sendNames holds the field names of one header version. Version 2 uses one-letter names to save bytes.
 type sendNames struct {
 	group, topic, defaultTopic, defaultQueues, queueID, sysFlag, bornTime, flag string
 	properties, reconsume, unitMode, maxReconsume, batch, broker                string

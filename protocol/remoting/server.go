@@ -36,13 +36,14 @@ func NewServer(h Handler, o Options) (*Server, error) {
 // Held counts the pulls that are held at this moment.
 func (s *Server) Held() int64 { return s.held.Load() }
 
-// Serve runs one connection until its client is gone, breaks the protocol, or the listener closes. It is a wire.Handler.
+// Serve serves one connection until the client disconnects or violates the protocol, or the listener closes. It is a
+// wire.Handler.
 func (s *Server) Serve(w *wire.Conn) error {
 	ctx, cancel := context.WithCancel(w.Context())
 	c := &Conn{wire: w, server: s, ctx: ctx, freed: make(chan struct{}, 1), calls: map[int32]chan *Command{}}
 	err := c.read()
 	if !errors.Is(err, wire.ErrDraining) {
-		cancel() // nobody is left to read the answers
+		cancel() // the client can no longer read responses
 	}
 	stop := context.AfterFunc(ctx, c.giveUp)
 	c.running.Wait()
@@ -53,7 +54,7 @@ func (s *Server) Serve(w *wire.Conn) error {
 	return err
 }
 
-// read takes frames until one can't be read or understood.
+// read processes frames until reading or decoding fails.
 func (c *Conn) read() error {
 	for {
 		if err := c.awaitRoom(); err != nil {
@@ -84,7 +85,7 @@ func (c *Conn) read() error {
 	}
 }
 
-// start gives a request to the handler and answers it.
+// start passes a request to the handler and sends or schedules its response.
 func (c *Conn) start(r *Request, frame wire.Frame) error {
 	r.answer = c.server.handler.Handle(r)
 	switch {
@@ -105,7 +106,7 @@ func (c *Conn) start(r *Request, frame wire.Frame) error {
 	return nil
 }
 
-// answerAlone gives a request a goroutine to wait on.
+// respondAsync waits for a request's response on a dedicated goroutine.
 func (c *Conn) answerAlone(r *Request) {
 	c.wire.Go(func() {
 		defer c.end(r)
@@ -113,7 +114,7 @@ func (c *Conn) answerAlone(r *Request) {
 	})
 }
 
-// hold answers a pull later, unless too many are held already.
+// hold parks a pull, or rejects it if the limit of held pulls is reached.
 func (c *Conn) hold(r *Request) error {
 	s := c.server
 	mine, all := c.held.Add(1), s.held.Add(1)
@@ -123,8 +124,7 @@ func (c *Conn) hold(r *Request) error {
 	}
 	if mine > int64(s.opts.MaxHeld) || all > int64(s.opts.MaxHeldTotal) {
 		leave()
-		return c.send(c.served(r, r.Answer(SystemBusy, fmt.Sprintf("%d long polls wait on this connection and %d on this listener; "+
-			"limits %d and %d", mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal))))
+		return c.send(c.served(r, r.Answer(SystemBusy, fmt.Sprintf("too many long polls: %d on this connection and %d on this listener; limits %d and %d", mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal))))
 	}
 	c.running.Add(1)
 	c.wire.Go(func() {
@@ -135,7 +135,7 @@ func (c *Conn) hold(r *Request) error {
 	return nil
 }
 
-// finish waits for an answer and sends it.
+// finish waits for a response and sends it.
 func (c *Conn) finish(r *Request) {
 	defer c.survive(r)
 	if err := c.send(c.outcome(r)); err != nil {
@@ -143,7 +143,7 @@ func (c *Conn) finish(r *Request) {
 	}
 }
 
-// survive is deferred while an answer is made and encoded: a panic ends this connection and no other.
+// recoverPanic is deferred while a response is built and encoded, so that a panic closes only this connection.
 func (c *Conn) survive(r *Request) {
 	if p := recover(); p != nil {
 		c.server.log.Error("request panicked", "code", RequestCode(r.Code), "client", c.Remote(), "panic", p,
@@ -152,7 +152,7 @@ func (c *Conn) survive(r *Request) {
 	}
 }
 
-// outcome waits for a request's answer; nil if none is to be sent.
+// awaitResponse waits for a request's response. It returns nil if none is to be sent.
 func (c *Conn) outcome(r *Request) *Command {
 	answer := r.answer.wait(c.ctx)
 	if r.made = true; c.ctx.Err() != nil {
@@ -161,7 +161,7 @@ func (c *Conn) outcome(r *Request) *Command {
 	return c.served(r, answer)
 }
 
-// served counts a request, and returns its answer if one is wanted.
+// recordRequest updates the request metrics and returns the response, or nil for a one-way request.
 func (c *Conn) served(r *Request, answer *Command) *Command {
 	took := time.Since(r.began)
 	c.server.counts.of(RequestCode(r.Code)).done(took)
@@ -174,7 +174,7 @@ func (c *Conn) served(r *Request, answer *Command) *Command {
 	return answer
 }
 
-// send sends an answer, unless there is none.
+// send writes a response. A nil response is ignored.
 func (c *Conn) send(answer *Command) error {
 	if answer == nil {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// funcHandler is a handler made of functions.
+// funcHandler adapts a function to Handler.
 type funcHandler struct {
 	handle func(r *Request) Answer
 	closed chan *Conn
@@ -27,7 +27,7 @@ type funcHandler struct {
 func (h *funcHandler) Handle(r *Request) Answer { return h.handle(r) }
 func (h *funcHandler) Closed(c *Conn)           { h.closed <- c }
 
-// startServer listens on a free port of this machine. Everything ends with the test.
+// startServer listens on a free local port until the test ends.
 func startServer(t *testing.T, o Options, handle func(r *Request) Answer) (*wire.Listener, *funcHandler) {
 	t.Helper()
 	h := &funcHandler{handle, make(chan *Conn, 16)}
@@ -41,7 +41,7 @@ func startServer(t *testing.T, o Options, handle func(r *Request) Answer) (*wire
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		_ = l.Close(ctx) // cuts what is left
+		_ = l.Close(ctx) // closes the remaining connections
 		if err := <-served; err != nil {
 			t.Error(err)
 		}
@@ -49,7 +49,7 @@ func startServer(t *testing.T, o Options, handle func(r *Request) Answer) (*wire
 	return l, h
 }
 
-// peer is a client made of bytes.
+// peer is a raw-socket test client.
 type peer struct {
 	t *testing.T
 	net.Conn
@@ -135,7 +135,7 @@ func TestOneWayRequestsGetNoAnswer(t *testing.T) {
 	}
 }
 
-// pipeListener accepts the one connection that it is given.
+// pipeListener accepts a single preset connection.
 type pipeListener struct{ conns chan net.Conn }
 
 func (l *pipeListener) Accept() (net.Conn, error) {
@@ -147,7 +147,7 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 func (l *pipeListener) Close() error   { close(l.conns); return nil }
 func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// With two requests unanswered the third is not even read; long polls don't count.
+// With two requests in flight, the third is not read. Long polls do not count toward the limit.
 func TestRequestsInFlightAreBounded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var started atomic.Int32
@@ -169,7 +169,7 @@ func TestRequestsInFlightAreBounded(t *testing.T) {
 		l, err := wire.NewListener(pipe, ListenerOptions(wire.Options{Name: "ROCKETMQ", Logger: o.Logger}))
 		must.OK(t, err)
 		go func() { _ = l.Serve(server.Serve) }()
-		go func() { // a pipe has no buffer: what is not read holds up the writer
+		go func() { // a pipe is unbuffered, so the writer blocks until the server reads
 			for i, code := range []int32{11, 10, 10, 10, 10} {
 				b, _ := AppendFrame(nil, &Command{Code: code, Opaque: int32(i)})
 				_, _ = ours.Write(b)
@@ -203,7 +203,7 @@ func TestLongPollsAreBounded(t *testing.T) {
 	}
 }
 
-// When the client goes, what waits for it is told, and then the handler is.
+// When the client disconnects, its pending requests are canceled first, and then the handler is notified.
 func TestClientGone(t *testing.T) {
 	waiting, ended := make(chan struct{}), make(chan error, 1)
 	l, h := startServer(t, DefaultOptions(), func(r *Request) Answer {
@@ -230,7 +230,7 @@ func TestClientGone(t *testing.T) {
 	}
 }
 
-// A listener that closes lets requests end and tells long polls.
+// A closing listener lets in-flight requests finish and signals long polls.
 func TestDraining(t *testing.T) {
 	waiting, gate := make(chan struct{}, 2), make(chan struct{})
 	l, h := startServer(t, DefaultOptions(), func(r *Request) Answer {
@@ -285,26 +285,26 @@ func TestServerAsksClient(t *testing.T) {
 	}
 
 	type result struct {
-		answer *Command
-		err    error
+		response *Command
+		err      error
 	}
 	results := make(chan result, 1)
 	go func() {
-		answer, err := c.Call(context.Background(), NewRequest(GetConsumerRunningInfo))
-		results <- result{answer, err}
+		response, err := c.Call(context.Background(), NewRequest(GetConsumerRunningInfo))
+		results <- result{response, err}
 	}()
 	asked := p.receive()
-	p.send(&Command{Opaque: asked.Opaque + 100, Flag: FlagResponse}) // an answer that nobody waits for
-	answer := asked.Answer(Success, "here")
-	answer.Body = []byte("info")
-	p.send(answer)
-	if got := <-results; got.err != nil || string(got.answer.Body) != "info" {
+	p.send(&Command{Opaque: asked.Opaque + 100, Flag: FlagResponse}) // a response to no pending request
+	response := asked.Answer(Success, "here")
+	response.Body = []byte("info")
+	p.send(response)
+	if got := <-results; got.err != nil || string(got.response.Body) != "info" {
 		t.Errorf("got %+v", got)
 	}
 
 	go func() {
-		answer, err := c.Call(context.Background(), NewRequest(GetConsumerRunningInfo))
-		results <- result{answer, err}
+		response, err := c.Call(context.Background(), NewRequest(GetConsumerRunningInfo))
+		results <- result{response, err}
 	}()
 	p.receive()
 	_ = p.Close()
@@ -313,7 +313,7 @@ func TestServerAsksClient(t *testing.T) {
 	}
 }
 
-// Bytes that are no command end their connection and no other.
+// A malformed frame closes only its own connection.
 func TestRubbishEndsOnlyItsConnection(t *testing.T) {
 	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
 		if r.Code == 666 {
@@ -354,7 +354,7 @@ func panicFrame(t *testing.T) string {
 	return string(b)
 }
 
-// A frame that arrives byte by byte is a frame.
+// A frame is decoded correctly even if it arrives one byte at a time.
 func TestFrameCutAnywhere(t *testing.T) {
 	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
 		a := r.Answer(Success, "")

@@ -8,20 +8,20 @@ import (
 	"slices"
 )
 
-// Fields by which a client says who it is (class SessionCredentials).
+// Fields that carry a client's credentials (class SessionCredentials).
 const (
 	AccessKeyField = "AccessKey"
 	SignatureField = "Signature"
 )
 
-// uniqueKeyQuery is a field that clients up to 4.9.3 add after they have signed.
+// uniqueKeyQuery is a field that clients up to 4.9.3 add after signing.
 const (
 	uniqueKeyQuery         = "_UNIQUE_KEY_QUERY"
 	lastWithUnsignedUnique = 399
 )
 
-// Signature signs a request with a secret, as clients of both of RocketMQ's ACL generations do (class AclSigner): the values of all fields by the order
-// of the fields' names, and the body.
+// Signature computes a request's signature as clients of RocketMQ ACL 1.0 and 2.0 do (class AclSigner): an HMAC over
+// the field values, sorted by field name, and the body.
 func (c *Command) Signature(secret string) string {
 	mac := hmac.New(sha1.New, []byte(secret))
 	signed := slices.Clone(c.Fields)
@@ -29,7 +29,7 @@ func (c *Command) Signature(secret string) string {
 	for i, f := range signed {
 		switch {
 		case f.Name == SignatureField, f.Name == uniqueKeyQuery && c.Version <= lastWithUnsignedUnique:
-		case i+1 < len(signed) && signed[i+1].Name == f.Name: // the last one counts, see Fields.Get
+		case i+1 < len(signed) && signed[i+1].Name == f.Name: // the last duplicate wins, see Fields.Get
 		default:
 			mac.Write([]byte(f.Value))
 		}
@@ -38,7 +38,7 @@ func (c *Command) Signature(secret string) string {
 	return base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// Sign adds who sends a request, and the signature.
+// Sign adds the access key and the signature to a request.
 func (c *Command) Sign(accessKey, secret string) {
 	c.Field(AccessKeyField, accessKey)
 	c.Field(SignatureField, c.Signature(secret))

@@ -6,8 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestTextOfACommand: bytes that are no UTF-8 are the same name in either header encoding, in a JSON body and in a batch, and
-// what Java reads.
+// TestInvalidUTF8IsDecodedConsistently checks that invalid UTF-8 decodes as in Java, and identically in both header
+// encodings, a JSON body and a batch.
 func TestTextOfACommand(t *testing.T) {
 	const sent, want = "a\xe4\xb8b \xd6\xd0", "a�b ��"
 	for _, encoding := range []Encoding{EncodingJSON, EncodingBinary} {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestSearchesByWordsFindTheFirstByte puts every byte at every place of a text, before bytes that would be found, too.
+// TestWordScanFindsFirstMatch tries every byte value at every position of a string, followed by bytes that also match.
 func TestSearchesByWordsFindTheFirstByte(t *testing.T) {
 	for name, search := range map[string]struct {
 		find  func(s string, from int) int

@@ -9,18 +9,19 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Ask sends a request to the node that was dialled and returns its answer; one that is not success is a *Refused.
+// Call sends a request to the bootstrap node and returns the response. A response code other than Success is returned
+// as a *ResponseError.
 func (c *Client) Ask(ctx context.Context, r *remoting.Command) (*remoting.Command, error) {
 	return judge(ctx, c.bootstrap, r)
 }
 
-// Broker is one of a cluster's, and where it is led from.
+// Broker is a broker of the cluster and the address of its leader.
 type Broker struct{ Name, address string }
 
-// Address is where the broker's leader is reached.
+// Address returns the address of the broker's leader.
 func (b Broker) Address() string { return b.address }
 
-// Brokers are all of the cluster by name.
+// Brokers returns all brokers of the cluster, sorted by name.
 func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 	answer, err := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
 	if err != nil {
@@ -42,7 +43,7 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 	return all, nil
 }
 
-// AskBroker is Ask of a broker, which is told by name what it is asked as.
+// CallBroker is like Call, but sends the request to b and sets the broker name in the header.
 func (c *Client) AskBroker(ctx context.Context, b Broker, r *remoting.Command) (*remoting.Command, error) {
 	return c.ask(ctx, b.address, r.Field("bname", b.Name))
 }

@@ -16,16 +16,16 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// ErrProtocol says that the peer's bytes make no sense as RocketMQ's remoting.
-var ErrProtocol = errors.New("the peer does not answer as a RocketMQ broker does")
+// ErrProtocol is returned when the peer's bytes are not valid RocketMQ remoting.
+var ErrProtocol = errors.New("the peer does not speak the RocketMQ remoting protocol")
 
-// Refused is an answer that is not success.
+// ResponseError is a response with a code other than Success.
 type Refused struct {
 	Code   remoting.ResponseCode
 	Remark string
 }
 
-// Error returns the broker's sentence, or its code where it gave none.
+// Error returns the broker's remark, or the response code if the remark is empty.
 func (r *Refused) Error() string {
 	if r.Remark == "" {
 		return r.Code.String()
@@ -43,12 +43,12 @@ type conn struct {
 	opaque  int32
 	waiting map[int32]chan *remoting.Command
 	failed  error
-	out     []byte // requests that are to be written
-	spare   []byte // an empty slice whose memory is out's next
-	writing bool   // a goroutine is about to write out
+	out     []byte // encoded requests not yet written
+	spare   []byte // empty buffer that becomes the next out
+	writing bool   // a goroutine is writing out
 }
 
-// Identity is who signs a client's requests. The zero value signs none.
+// Identity holds the credentials that sign a client's requests. The zero value disables signing.
 type Identity struct{ AccessKey, Secret string }
 
 // Dialer connects to an address.
@@ -61,14 +61,14 @@ func tcp(ctx context.Context, address string) (net.Conn, error) {
 func (d Dialer) dial(ctx context.Context, as Identity, address string) (*conn, error) {
 	socket, err := d(ctx, address)
 	if err != nil {
-		return nil, fmt.Errorf("no connection to %s: %w", address, err)
+		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 	}
 	c := &conn{address: address, socket: socket, as: as, waiting: map[int32]chan *remoting.Command{}}
 	go c.read()
 	return c, nil
 }
 
-// call sends a request and waits for its answer.
+// call sends a request and waits for its response.
 func (c *conn) call(ctx context.Context, r *remoting.Command) (*remoting.Command, error) {
 	answer := make(chan *remoting.Command, 1)
 	if err := c.send(r, answer); err != nil {
@@ -114,12 +114,12 @@ func (c *conn) send(r *remoting.Command, answer chan *remoting.Command) error {
 	return nil
 }
 
-// keptOut bounds the memory that a connection keeps for requests.
+// maxRetainedBuffer limits the size of the request buffer that a connection retains.
 const keptOut = 1 << 20
 
-// write writes until there is nothing more to be written.
+// write flushes out until it is empty.
 func (c *conn) write() {
-	runtime.Gosched() // many senders may be about to send: their requests share a write
+	runtime.Gosched() // let concurrent senders add their requests to this write
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.out) > 0 && c.failed == nil {
@@ -133,13 +133,13 @@ func (c *conn) write() {
 		}
 		if err != nil && c.failed == nil {
 			c.failed = err
-			_ = c.socket.Close() // which ends read, and that tells who waits
+			_ = c.socket.Close() // stops read, which fails the pending calls
 		}
 	}
 	c.writing = false
 }
 
-// read hands answers to who waits, until the connection ends.
+// read delivers responses to the waiting callers until the connection closes.
 func (c *conn) read() {
 	in := bufio.NewReaderSize(c.socket, 64<<10)
 	var err error
@@ -155,7 +155,7 @@ func (c *conn) read() {
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: it closed the connection; is it a NAMESRV or ROCKETMQ listener?", ErrProtocol)
+		err = fmt.Errorf("%w: it closed the connection; check that the address is a NAMESRV or ROCKETMQ listener", ErrProtocol)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +168,7 @@ func (c *conn) read() {
 	clear(c.waiting)
 }
 
-// ReadCommand reads one frame, of no more bytes than RocketMQ's clients take.
+// ReadCommand reads one frame, with the same size limit as RocketMQ's clients.
 func ReadCommand(in io.Reader) (*remoting.Command, error) {
 	var length [4]byte
 	if _, err := io.ReadFull(in, length[:]); err != nil {
@@ -176,7 +176,7 @@ func ReadCommand(in io.Reader) (*remoting.Command, error) {
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if n < 4 || n > remoting.MaxFrameBytes {
-		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrProtocol, n)
+		return nil, fmt.Errorf("%w: invalid frame size %d", ErrProtocol, n)
 	}
 	held := new(memory.Block)
 	frame := held.Allocate(int(n))
@@ -204,8 +204,8 @@ type Client struct {
 // Dial connects to a name server or broker.
 func Dial(ctx context.Context, address string) (*Client, error) { return DialBy(ctx, tcp, address) }
 
-// DialKafka connects to a node's listener for Kafka's clients, which takes requests of its own tools. The node passes on to others what they have
-// to answer: their addresses are not dialled.
+// DialKafka connects to a node's Kafka listener, which also accepts remoting requests from duolog's own tools. The node
+// forwards requests meant for other nodes, so their addresses are never dialed.
 func DialKafka(ctx context.Context, d Dialer, address string) (*Client, error) {
 	return DialBy(ctx, func(ctx context.Context, _ string) (net.Conn, error) {
 		c, err := d(ctx, address)
@@ -219,12 +219,12 @@ func DialKafka(ctx context.Context, d Dialer, address string) (*Client, error) {
 	}, address)
 }
 
-// DialBy is Dial over another network than the system's.
+// DialBy is Dial with a custom dialer.
 func DialBy(ctx context.Context, d Dialer, address string) (*Client, error) {
 	return DialAs(ctx, d, Identity{}, address)
 }
 
-// DialAs is DialBy of a client that signs its requests.
+// DialAs is DialBy with credentials for signing requests.
 func DialAs(ctx context.Context, d Dialer, as Identity, address string) (*Client, error) {
 	c, err := d.dial(ctx, as, address)
 	if err != nil {
@@ -233,7 +233,7 @@ func DialAs(ctx context.Context, d Dialer, as Identity, address string) (*Client
 	return &Client{dialer: d, as: as, bootstrap: c, brokers: map[string]*conn{address: c}}, nil
 }
 
-// Close ends all connections.
+// Close closes all connections.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -258,7 +258,7 @@ func (c *Client) broker(ctx context.Context, address string) (*conn, error) {
 	return b, err
 }
 
-// ask calls an address and turns every code but those that are welcome into an error.
+// callAddress sends a request to an address. It returns an error unless the response code is Success or is in accepted.
 func (c *Client) ask(ctx context.Context, address string, r *remoting.Command, welcome ...remoting.ResponseCode) (*remoting.Command, error) {
 	b, err := c.broker(ctx, address)
 	if err != nil {

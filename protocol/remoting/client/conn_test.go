@@ -14,12 +14,13 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// peer answers each connection with what reply makes of the first request, and returns its address.
+// peer starts a server that responds to the first request of each connection with the bytes from reply, and returns its
+// address.
 func peer(t *testing.T, reply func(r *remoting.Command) []byte) string {
 	t.Helper()
 	return loopback.Serve(t, func(conn net.Conn) {
 		if r, err := ReadCommand(bufio.NewReader(conn)); err == nil {
-			_, _ = conn.Write(reply(r)) // the client may be gone
+			_, _ = conn.Write(reply(r)) // the client may have disconnected
 		}
 	})
 }
@@ -32,7 +33,8 @@ func frameOf(c *remoting.Command) []byte {
 	return append(b, c.Body...)
 }
 
-// Whatever a peer answers, the client says what is wrong, and neither hangs nor allocates what a length claims.
+// For any malformed response, the client returns a descriptive error. It does not hang or allocate the size that a
+// bogus length declares.
 func TestAnswersThatMakeNoSense(t *testing.T) {
 	length := func(n uint32, rest string) []byte { return append(binary.BigEndian.AppendUint32(nil, n), rest...) }
 	for name, tt := range map[string]struct {
@@ -41,8 +43,8 @@ func TestAnswersThatMakeNoSense(t *testing.T) {
 	}{
 		"nothing":      {func(*remoting.Command) []byte { return nil }, "closed the connection"},
 		"half a frame": {func(*remoting.Command) []byte { return length(100, "abc") }, "unexpected EOF"},
-		"a huge frame": {func(*remoting.Command) []byte { return length(1<<31, "abc") }, "a frame of 2147483648 bytes"},
-		"no header":    {func(*remoting.Command) []byte { return length(8, "\x00\x00\x00\xffabcd") }, "does not answer as a RocketMQ broker"},
+		"a huge frame": {func(*remoting.Command) []byte { return length(1<<31, "abc") }, "invalid frame size 2147483648"},
+		"no header":    {func(*remoting.Command) []byte { return length(8, "\x00\x00\x00\xffabcd") }, "does not speak the RocketMQ remoting protocol"},
 		"no route": {func(r *remoting.Command) []byte { return frameOf(r.Answer(remoting.TopicNotExist, "no such topic")) },
 			"no such topic"},
 		"only a code": {func(r *remoting.Command) []byte { return frameOf(r.Answer(remoting.SystemBusy, "")) }, "SYSTEM_BUSY"},
@@ -50,7 +52,7 @@ func TestAnswersThatMakeNoSense(t *testing.T) {
 			a := r.Answer(remoting.Success, "")
 			a.Body = []byte("{broken")
 			return frameOf(a)
-		}, "does not answer as a RocketMQ broker"},
+		}, "does not speak the RocketMQ remoting protocol"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := Dial(t.Context(), peer(t, tt.reply))
@@ -77,7 +79,7 @@ func TestMessagesThatAreCutOff(t *testing.T) {
 }
 
 func TestACallEndsWithItsContext(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // which never answers
+	l, err := net.Listen("tcp", "127.0.0.1:0") // never responds
 	must.OK(t, err)
 	defer func() { _ = l.Close() }()
 	c, err := Dial(t.Context(), l.Addr().String())

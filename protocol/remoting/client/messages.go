@@ -16,13 +16,13 @@ import (
 // Queue is a queue of a topic on a broker.
 type Queue struct {
 	Topic, Broker string
-	Number        int32 // among those of the broker
-	Partition     int32 // its number in the whole topic, as Kafka's clients have it; Number where a broker tells none
-	Offline       int   // partitions of the topic that the route leaves out, because they have no leader
+	Number        int32 // queue id, local to the broker
+	Partition     int32 // Kafka partition number; equal to Number if the broker reports none
+	Offline       int   // number of the topic's partitions omitted from the route because they have no leader
 	address       string
 }
 
-// Address is where the queue's broker is reached.
+// Address returns the address of the queue's broker.
 func (q Queue) Address() string { return q.address }
 
 // Message is a message as RocketMQ's tools show it.
@@ -30,24 +30,24 @@ type Message struct {
 	Broker     string            `json:"broker,omitempty"`
 	Topic      string            `json:"topic"`
 	Partition  int32             `json:"partition"`
-	Queue      int32             `json:"queue"`   // Partition by another name
-	QueueID    int32             `json:"queueId"` // among those of the broker
+	Queue      int32             `json:"queue"`   // alias of Partition
+	QueueID    int32             `json:"queueId"` // local to the broker
 	Offset     int64             `json:"offset"`
 	OffsetID   string            `json:"offsetMsgId"`
 	ID         string            `json:"uniqueId,omitempty"`
 	Keys       string            `json:"keys,omitempty"`
 	Tag        string            `json:"tag,omitempty"`
 	Born       time.Time         `json:"born"`
-	BornHost   string            `json:"bornHost,omitempty"` // the address of the RocketMQ client that sent it
+	BornHost   string            `json:"bornHost,omitempty"` // address of the RocketMQ producer
 	Stored     time.Time         `json:"stored"`
 	Reconsumed int32             `json:"reconsumeTimes,omitempty"`
-	Flag       int32             `json:"flag,omitempty"` // the application's own
+	Flag       int32             `json:"flag,omitempty"` // application-defined
 	Properties map[string]string `json:"properties"`
-	Ordered    []Property        `json:"-"` // the same in the order in which they are stored
+	Ordered    []Property        `json:"-"` // Properties in stored order
 	Body       []byte            `json:"-"`
 }
 
-// Queues finds the queues of a topic that can be read.
+// Queues returns the readable queues of a topic.
 func (c *Client) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	answer, err := judge(ctx, c.bootstrap, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic).Field("acceptStandardJsonOnly", "true").
 		Field(remoting.PartitionsField, "true"))
@@ -98,12 +98,12 @@ func (c *Client) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	return queues, nil
 }
 
-// Beside is queue 0 of another topic on the same broker.
+// Beside returns queue 0 of another topic on the same broker.
 func (q *Queue) Beside(topic string) Queue {
 	return Queue{Topic: topic, Broker: q.Broker, address: q.address}
 }
 
-// Topics lists all topics, those of the brokers' own among them.
+// Topics lists all topics, including system topics.
 func (c *Client) Topics(ctx context.Context) ([]string, error) {
 	answer, err := judge(ctx, c.bootstrap, remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *Client) Topics(ctx context.Context) ([]string, error) {
 	return list.TopicList, nil
 }
 
-// Trim deletes a queue's messages before an offset. Only duolog's nodes know how to.
+// Trim deletes a queue's messages before an offset. It is a duolog extension.
 func (c *Client) Trim(ctx context.Context, q Queue, to int64) error {
 	_, err := c.ask(ctx, q.address, q.request(remoting.TrimQueue).IntField("offset", to))
 	return err
@@ -126,7 +126,7 @@ func (q *Queue) request(code remoting.RequestCode) *remoting.Command {
 	return remoting.NewRequest(code).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).Field("bname", q.Broker)
 }
 
-// Bounds are the first offset that a queue still has and the one behind its last.
+// Bounds returns a queue's start offset and its end offset (the last offset plus one).
 func (c *Client) Bounds(ctx context.Context, q Queue) (first, end int64, err error) {
 	for code, to := range map[remoting.RequestCode]*int64{remoting.GetMinOffset: &first, remoting.GetMaxOffset: &end} {
 		answer, err := c.ask(ctx, q.address, q.request(code))
@@ -140,7 +140,7 @@ func (c *Client) Bounds(ctx context.Context, q Queue) (first, end int64, err err
 	return first, end, nil
 }
 
-// OffsetAt is the offset of a queue's first message that was stored at or after a time, or behind its last.
+// OffsetAt returns the offset of a queue's first message stored at or after a time, or the end offset if there is none.
 func (c *Client) OffsetAt(ctx context.Context, q Queue, at time.Time) (int64, error) {
 	answer, err := c.ask(ctx, q.address, q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
 	if err != nil {
@@ -149,8 +149,8 @@ func (c *Client) OffsetAt(ctx context.Context, q Queue, at time.Time) (int64, er
 	return number(answer, "offset")
 }
 
-// StoredFrom is OffsetAt for all queues of a topic that can be read, by the numbers that Kafka's clients have for them. Only duolog's
-// nodes tell these.
+// StoredFrom is OffsetAt for all readable queues of a topic, keyed by Kafka partition number. Only duolog nodes report
+// partition numbers.
 func (c *Client) StoredFrom(ctx context.Context, topic string, at time.Time) (map[int32]int64, error) {
 	queues, err := c.Queues(ctx, topic)
 	if err != nil {
@@ -179,23 +179,25 @@ func number(c *remoting.Command, name string) (int64, error) {
 	return n, r.Err()
 }
 
-// PullOptions say what to read of a queue.
+// PullOptions configures a pull.
 type PullOptions struct {
 	Offset int64
 	Max    int           // messages
 	Tag    string        // "" or "*": all; "a || b"
-	SQL    string        // an expression of SQL92, instead of a tag
-	Wait   time.Duration // for the first message, if there is none
+	SQL    string        // SQL92 expression, used instead of Tag
+	Wait   time.Duration // long poll timeout
 }
 
-// Page is what a pull found.
+// Page is the result of a pull.
 type Page struct {
 	Messages []Message
-	// Next is where to go on: also where the queue begins, if the offset lies before it, or ends.
+	// Next is the offset for the next pull. If the requested offset was out of range, it is the queue's start or end
+	// offset.
 	Next int64
 }
 
-// toolsGroup is the group in whose name upstream's tools pull (MixAll.TOOLS_CONSUMER_GROUP). It gets no progress.
+// toolsGroup is the consumer group of Apache RocketMQ's tools (MixAll.TOOLS_CONSUMER_GROUP). No offsets are committed
+// for it.
 const toolsGroup = "TOOLS_CONSUMER"
 
 // Pull reads messages of a queue.
@@ -210,7 +212,8 @@ func (c *Client) Pull(ctx context.Context, q Queue, o PullOptions) (Page, error)
 	return page, err
 }
 
-// PullBodies is Pull for those who want many bodies and nothing else; a body is valid until each returns. It returns where to go on.
+// PullBodies is a faster Pull that passes only the message bodies to each. A body is valid until each returns.
+// PullBodies returns the next offset.
 func (c *Client) PullBodies(ctx context.Context, q Queue, o PullOptions, each func(body []byte)) (next int64, err error) {
 	answer, next, err := c.pull(ctx, q, o)
 	if err != nil {
@@ -227,7 +230,7 @@ func (c *Client) PullBodies(ctx context.Context, q Queue, o PullOptions, each fu
 	return next, nil
 }
 
-// pull returns the answer, whose body is the messages as they came, back to back, and where to go on.
+// pull returns the response, whose body holds the concatenated encoded messages, and the next offset.
 func (c *Client) pull(ctx context.Context, q Queue, o PullOptions) (answer *remoting.Command, next int64, err error) {
 	flags := int64(remoting.PullSubscription)
 	if o.Wait > 0 {
@@ -249,16 +252,17 @@ func (c *Client) pull(ctx context.Context, q Queue, o PullOptions) (answer *remo
 	return answer, next, err
 }
 
-// Query says which messages of a topic to find.
+// Query selects the messages of a topic to find.
 type Query struct {
 	Key    string
-	Unique bool // by the client's own id alone
-	Max    int  // on each broker
-	// Begin and End are the first and the last time at which a message was stored. Zero: no bound.
+	Unique bool // match only the client-assigned unique id
+	Max    int  // per broker
+	// Begin and End are inclusive bounds on the store time. Zero means unbounded.
 	Begin, End time.Time
 }
 
-// Find finds messages by a key, on all brokers of a topic, the latest first. None is no error.
+// Find searches all brokers of a topic for messages with a key and returns them newest first. An empty result is not an
+// error.
 func (c *Client) Find(ctx context.Context, topic string, q Query) ([]Message, error) {
 	queues, err := c.Queues(ctx, topic)
 	if err != nil {
@@ -289,14 +293,14 @@ func (c *Client) Find(ctx context.Context, topic string, q Query) ([]Message, er
 		found = append(found, list...)
 	}
 	locate(found, queues...)
-	// Brokers don't hold a unique id against Begin.
+	// Brokers ignore Begin in queries by unique id.
 	found = slices.DeleteFunc(found, func(m Message) bool { return m.Stored.UnixMilli() < begin })
 	slices.SortStableFunc(found, func(a, b Message) int { return b.Stored.Compare(a.Stored) })
 	return found, nil
 }
 
-// View shows the message that an offset message id names. It asks the broker that Dial connected to, whatever host the id
-// has, since that is where clients inside of a container's network would look.
+// View returns the message with an offset message id. It queries the bootstrap broker and ignores the host in the id,
+// which may be reachable only inside a container network.
 func (c *Client) View(ctx context.Context, id string) (Message, error) {
 	_, at, err := remoting.ParseOffsetMessageID(id)
 	if err != nil {
@@ -317,7 +321,7 @@ func (c *Client) View(ctx context.Context, id string) (Message, error) {
 	return m, nil
 }
 
-// messages decodes messages that stand back to back.
+// messages decodes concatenated messages.
 func messages(body []byte, broker string) ([]Message, error) {
 	var out []Message
 	for len(body) > 0 {
@@ -331,7 +335,7 @@ func messages(body []byte, broker string) ([]Message, error) {
 	return out, nil
 }
 
-// locate gives messages the partitions of the queues that they are in.
+// locate sets each message's partition from its queue.
 func locate(all []Message, queues ...Queue) {
 	for i := range all {
 		m := &all[i]
@@ -360,7 +364,7 @@ func show(m *remoting.Message, broker string) Message {
 	return out
 }
 
-// Place writes where a message is in its topic, as in "1@42": partition and offset.
+// Location formats a message's partition and offset, as in "1@42".
 func (m *Message) Place() string {
 	return strconv.Itoa(int(m.Partition)) + "@" + strconv.FormatInt(m.Offset, 10)
 }

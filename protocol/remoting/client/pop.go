@@ -22,7 +22,7 @@ func (c *Client) StartGroup(ctx context.Context, q Queue, group string, offset i
 	return err
 }
 
-// PopOptions say what a consumer pops.
+// PopOptions configures a pop.
 type PopOptions struct {
 	Group           string
 	Max             int // messages
@@ -53,7 +53,7 @@ func (c *Client) Pop(ctx context.Context, q Queue, o PopOptions, each func(h rem
 		if m, rest, err = remoting.DecodeMessage(rest); err != nil {
 			return errors.Join(ErrProtocol, err)
 		}
-		if m.QueueID != h.QueueID { // a queue's messages come together, and no filter skips its first
+		if m.QueueID != h.QueueID { // a queue's messages are contiguous, and no filter skips the first one
 			h.QueueID, h.StartOffset = m.QueueID, m.QueueOffset
 		}
 		h.Offset = m.QueueOffset

@@ -8,24 +8,24 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// producerGroup is the group in whose name the command line sends.
+// producerGroup is the producer group of the command line.
 const producerGroup = "TOOLS_PRODUCER"
 
-// templateTopic is the topic whose brokers make topics when asked, or when a message comes for one that does not exist.
+// templateTopic is routed to the brokers that create topics, explicitly or on the first send.
 const templateTopic = "TBW102"
 
-// newTopicQueues is how many queues of a broker a topic gets that a message makes, as with RocketMQ's producers.
+// newTopicQueues is the number of queues per broker of an auto-created topic, as with RocketMQ's producers.
 const newTopicQueues = 4
 
 // Outgoing is a message to be sent.
 type Outgoing struct {
 	Body       []byte
-	Flag       int32 // the application's own
+	Flag       int32 // application-defined
 	Properties []Property
-	FromKafka  bool // the properties are a Kafka record's headers, which are data. Only duolog's nodes know of it
+	FromKafka  bool // the properties are Kafka record headers and are not interpreted (duolog extension)
 }
 
-// Property is one of a message's. KEYS, TAGS and TIMER_DELIVER_MS mean what RocketMQ's clients mean by them.
+// Property is a message property. KEYS, TAGS and TIMER_DELIVER_MS have their usual RocketMQ meaning.
 type Property struct{ Name, Value string }
 
 // Send stores a message in a queue and returns its offset there.
@@ -50,7 +50,7 @@ func (c *Client) Send(ctx context.Context, q Queue, m *Outgoing) (int64, error) 
 	return number(answer, "queueOffset")
 }
 
-// NewQueues are those that a topic gets which the first message makes, where brokers make topics for messages.
+// NewQueues returns the queues that a topic will have if the first send auto-creates it.
 func (c *Client) NewQueues(ctx context.Context, topic string) ([]Queue, error) {
 	queues, err := c.Queues(ctx, templateTopic)
 	queues = slices.DeleteFunc(queues, func(q Queue) bool { return q.Number >= newTopicQueues })
@@ -60,7 +60,8 @@ func (c *Client) NewQueues(ctx context.Context, topic string) ([]Queue, error) {
 	return queues, err
 }
 
-// CreateTopic gives a topic so many queues on every broker that makes topics, and waits until there is a route to it.
+// CreateTopic creates a topic with the given number of queues on every broker that allows topic creation, and waits for
+// its route.
 func (c *Client) CreateTopic(ctx context.Context, topic string, queues int) error {
 	brokers, err := c.Queues(ctx, templateTopic)
 	if err != nil {

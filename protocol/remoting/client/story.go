@@ -15,66 +15,66 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Story is what became of a message, whichever protocol wrote it.
+// Trace is the history of a message, whichever protocol produced it.
 type Story struct {
-	// Message is nil if the cluster does not have it any more, or never had, and only clients tell of it.
+	// Message is nil if the message is not stored in the cluster and is known only from client traces.
 	Message *Message `json:"message,omitempty"`
-	// Steps are in the order of their times.
+	// Steps are in chronological order.
 	Steps []Step `json:"steps"`
-	// Groups are those that read the topic.
+	// Groups are the groups that consume the topic.
 	Groups []Reader `json:"groups,omitempty"`
 }
 
-// What a step says that happened.
+// Events of a Step.
 const (
-	StepWritten    = "written"     // a client made the message
-	StepSent       = "sent"        // a client says how its send went
-	StepPrepared   = "prepared"    // it waits for its producer's decision
-	StepCommitted  = "committed"   // its producer says that it has decided so
-	StepRolledBack = "rolled back" // … or so
-	StepRecalled   = "recalled"    // a client took it back before it was delivered
-	StepWaits      = "waits"       // it will be delivered at this time; with a group, to that group once more
-	StepStored     = "stored"      // it has its offset: consumers get it from now on
-	StepRetried    = "retried"     // a group that had failed got it once more
-	StepDead       = "dead letter" // a group has given it up
-	StepConsumed   = "consumed"    // a consumer says how it went
+	StepWritten    = "written"     // a client created the message
+	StepSent       = "sent"        // a producer reported the result of its send
+	StepPrepared   = "prepared"    // stored as a half message, awaiting the producer's decision
+	StepCommitted  = "committed"   // the producer reported a commit
+	StepRolledBack = "rolled back" // the producer reported a rollback
+	StepRecalled   = "recalled"    // a client recalled the message before delivery
+	StepWaits      = "waits"       // scheduled for delivery at this time; with a group, for a retry
+	StepStored     = "stored"      // assigned an offset and visible to consumers
+	StepRetried    = "retried"     // redelivered to a group after a failure
+	StepDead       = "dead letter" // moved to a group's dead-letter topic
+	StepConsumed   = "consumed"    // a consumer reported the result of consuming it
 )
 
-// Step is something that happened to a message.
+// Step is one event in a message's history.
 type Step struct {
 	Time  time.Time `json:"time"`
 	What  string    `json:"what"`
-	Group string    `json:"group,omitempty"` // of consumers or producers
-	// Place is where the message lies since then, as in "orders 1@42": topic, partition and offset.
+	Group string    `json:"group,omitempty"` // consumer or producer group
+	// Location is the message's topic, partition and offset after this step, as in "orders 1@42".
 	Place   string `json:"place,omitempty"`
-	Client  string `json:"client,omitempty"`  // its address
-	Retries int32  `json:"retries,omitempty"` // how often the group had failed before
+	Client  string `json:"client,omitempty"`  // client address
+	Retries int32  `json:"retries,omitempty"` // number of earlier failures in the group
 	TookMS  int64  `json:"tookMs,omitempty"`
 	Failed  bool   `json:"failed,omitempty"`
 }
 
-// How far a group is with a message.
+// States of a group relative to a message.
 const (
-	ReaderPast    = "past"        // it has read on behind the message
-	ReaderBefore  = "before"      // it has not come to the message
-	ReaderRetries = "retries"     // it failed, and gets the message once more
-	ReaderDead    = "dead letter" // it has given the message up
+	ReaderPast    = "past"        // the group's offset is past the message
+	ReaderBefore  = "before"      // the group has not reached the message
+	ReaderRetries = "retries"     // consumption failed and will be retried
+	ReaderDead    = "dead letter" // the message was dead-lettered
 )
 
 // Reader is a group that reads the topic of a message.
 type Reader struct {
 	Group string `json:"group"`
 	State string `json:"state"`
-	// Behind is how many messages of the queue it has still to read before this one is done.
+	// Behind is the number of messages in the queue that the group has yet to consume, up to and including this one.
 	Behind int64 `json:"behind,omitempty"`
 }
 
-// StoryOptions say where to look.
+// TraceOptions configures Traces.
 type StoryOptions struct {
-	Topic      string // "": in all topics
-	TraceTopic string // where clients write their traces; "": RMQ_SYS_TRACE_TOPIC
-	Max        int    // stories; 0: 10
-	// Narrow, if not nil, leaves out topics that are known not to have a key. Each other topic costs requests.
+	Topic      string // "": all topics
+	TraceTopic string // topic of client traces; "": RMQ_SYS_TRACE_TOPIC
+	Max        int    // maximum number of traces; 0: 10
+	// Narrow, if not nil, filters out topics known not to contain the key. Every remaining topic costs requests.
 	Narrow func(topics []string, key string) []string
 }
 
@@ -82,18 +82,19 @@ const (
 	systemTraceTopic = "RMQ_SYS_TRACE_TOPIC"
 	retryPrefix      = "%RETRY%"
 	deadPrefix       = "%DLQ%"
-	// storyWaiting bounds the messages that wait, of each kind and on each broker, among which a key is looked for: they are in no index.
+	// tracePendingLimit limits the delayed messages, and the half messages, scanned for a key on each broker. They are
+	// not indexed.
 	storyWaiting = 10_000
-	// storyTopics is how many topics are searched at a time.
+	// traceTopicConcurrency is the number of topics searched concurrently.
 	storyTopics = 8
-	// storyGroups is how many groups are asked about at a time.
+	// traceGroupConcurrency is the number of groups queried concurrently.
 	storyGroups = 32
-	// storyCopies bounds the retries, and the dead letters, that are read of each group.
+	// traceCopyLimit limits the retries, and the dead letters, read per group.
 	storyCopies = 64
 )
 
-// Stories tells what became of the messages that have a key: one of their KEYS, their unique id, the key of a Kafka record, or an offset message
-// id. The latest come first.
+// Traces returns the traces of the messages that match a key, newest first. The key can be one of a message's KEYS, its
+// unique id, a Kafka record key, or an offset message id.
 func (c *Client) Stories(ctx context.Context, key string, o StoryOptions) ([]Story, error) {
 	t := &teller{client: c, key: key, options: o, routes: map[string][]Queue{}}
 	t.options.Max = cmp.Or(o.Max, 10)
@@ -116,19 +117,19 @@ func (c *Client) Stories(ctx context.Context, key string, o StoryOptions) ([]Sto
 	return stories, nil
 }
 
-// teller gathers the stories of one key.
+// tracer collects the traces for one key.
 type teller struct {
 	client  *Client
 	key     string
 	options StoryOptions
-	failed  []string  // the topics of retries and of dead letters
-	waiting []waiting // the messages that wait and have the key
+	failed  []string  // retry and dead-letter topics
+	waiting []waiting // delayed and half messages that match the key
 
 	mu     sync.Mutex // guards routes
 	routes map[string][]Queue
 }
 
-// messages finds those that have the key, the latest first: each once, in the topic to which it was sent.
+// messages finds the messages that match the key, newest first. Each is returned once, from its original topic.
 func (t *teller) messages(ctx context.Context) ([]Message, error) {
 	all, err := t.client.Topics(ctx)
 	if err != nil {
@@ -166,12 +167,12 @@ func (t *teller) messages(ctx context.Context) ([]Message, error) {
 	return found[:min(len(found), t.options.Max)], nil
 }
 
-// isCopyTopic says whether a topic has what groups failed to consume.
+// isCopyTopic reports whether a topic is a retry or dead-letter topic.
 func isCopyTopic(topic string) bool {
 	return strings.HasPrefix(topic, retryPrefix) || strings.HasPrefix(topic, deadPrefix)
 }
 
-// findIn is Find in several topics. Those that are gone meanwhile, or can't be read, have nothing.
+// findIn runs Find on several topics. It skips topics that were deleted or cannot be read.
 func (t *teller) findIn(ctx context.Context, topics []string, q Query) ([]Message, error) {
 	if t.options.Narrow != nil && len(topics) > storyTopics {
 		topics = t.options.Narrow(slices.Clone(topics), q.Key)
@@ -206,7 +207,7 @@ func (t *teller) findIn(ctx context.Context, topics []string, q Query) ([]Messag
 	return found, failed
 }
 
-// tell gathers what became of a message.
+// buildTrace collects the trace of a message.
 func (t *teller) tell(ctx context.Context, m *Message) (Story, error) {
 	s := Story{Message: m, Steps: beginning(m)}
 	ids := []string{m.OffsetID}
@@ -248,16 +249,16 @@ func (t *teller) tell(ctx context.Context, m *Message) (Story, error) {
 	return s, nil
 }
 
-// beginning is what a message says of itself.
+// initialSteps returns the steps that can be derived from the message itself.
 func beginning(m *Message) []Step {
 	steps := []Step{{Time: m.Born, What: StepWritten, Client: m.BornHost}}
 	if m.Offset < 0 {
-		return steps // it is among those that wait
+		return steps // a delayed or half message has no offset yet
 	}
 	return append(steps, Step{Time: m.Stored, What: StepStored, Place: m.Topic + " " + m.Place()})
 }
 
-// copyStep is what a copy in a group's retry topic, or among its dead letters, says.
+// copyStep returns the step for a copy in a group's retry or dead-letter topic.
 func copyStep(m *Message) Step {
 	s := Step{Time: m.Stored, What: StepRetried, Group: groupOfCopy(m), Place: m.Topic + " " + m.Place(), Retries: m.Reconsumed}
 	if strings.HasPrefix(m.Topic, deadPrefix) {
@@ -267,12 +268,12 @@ func copyStep(m *Message) Step {
 	return s
 }
 
-// groupOfCopy is the group that failed to consume it.
+// groupOfCopy returns the group that owns a retry or dead-letter copy.
 func groupOfCopy(m *Message) string {
 	return strings.TrimPrefix(strings.TrimPrefix(m.Topic, retryPrefix), deadPrefix)
 }
 
-// copies are those that groups have of a message because they failed to consume it.
+// copies returns the retry and dead-letter copies of a message.
 func (t *teller) copies(ctx context.Context, m *Message) ([]Message, error) {
 	q := Query{Key: t.key, Max: storyCopies}
 	if m.ID != "" {
@@ -281,13 +282,14 @@ func (t *teller) copies(ctx context.Context, m *Message) ([]Message, error) {
 		q.Key = m.Keys
 	}
 	if q.Key == "" {
-		return nil, nil // a Kafka record without a key; no search finds it
+		return nil, nil // a Kafka record without a key cannot be searched for
 	}
 	found, err := t.findIn(ctx, t.failed, q)
 	return slices.DeleteFunc(found, func(c Message) bool { return !isCopy(&c, m) }), err
 }
 
-// isCopy says whether a message is a copy of another, by their unique id or, of Kafka's records, by where the first one lies.
+// isCopy reports whether c is a copy of another message. It compares unique ids or, for Kafka records, the position of
+// the original.
 func isCopy(c, of *Message) bool {
 	if of.ID != "" {
 		return c.ID == of.ID
@@ -295,14 +297,16 @@ func isCopy(c, of *Message) bool {
 	return samePlace(c.Properties["ORIGIN_MESSAGE_ID"], of.OffsetID)
 }
 
-// samePlace compares offset message ids, which have the address by which their reader knows the broker.
+// samePosition compares the positions in two offset message ids. It ignores the hosts, which depend on the address
+// through which the client reached the broker.
 func samePlace(a, b string) bool {
 	_, one, err := remoting.ParseOffsetMessageID(a)
 	_, other, err2 := remoting.ParseOffsetMessageID(b)
 	return err == nil && err2 == nil && one == other
 }
 
-// readers asks about many groups at a time. Those that the user may not describe are left out.
+// readers queries the state of several groups concurrently. It omits groups that the user is not authorized to
+// describe.
 func (t *teller) readers(ctx context.Context, m *Message, groups []string, copies []Message) ([]Reader, error) {
 	all := make([]Reader, len(groups))
 	var asking errgroup.Group
@@ -321,7 +325,7 @@ func (t *teller) readers(ctx context.Context, m *Message, groups []string, copie
 	return slices.DeleteFunc(all, func(r Reader) bool { return r == Reader{} }), err
 }
 
-// queues asks for each route once.
+// queues returns a topic's queues, caching the route.
 func (t *teller) queues(ctx context.Context, topic string) (_ []Queue, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -331,7 +335,7 @@ func (t *teller) queues(ctx context.Context, topic string) (_ []Queue, err error
 	return t.routes[topic], err
 }
 
-// reader says how far a group is with a message of which it has copies.
+// reader returns a group's state relative to a message, taking its retry and dead-letter copies into account.
 func (t *teller) reader(ctx context.Context, m *Message, group string, copies []Message) (Reader, error) {
 	r := Reader{Group: group, State: ReaderBefore}
 	at := m
@@ -366,7 +370,7 @@ func (t *teller) reader(ctx context.Context, m *Message, group string, copies []
 	return r, nil
 }
 
-// committed is how far a group is in the queue of a message; 0 if it has never said so.
+// committed returns a group's committed offset in the message's queue, or 0 if it has none.
 func (t *teller) committed(ctx context.Context, group string, m *Message) (int64, error) {
 	queues, err := t.queues(ctx, m.Topic)
 	if err != nil {
@@ -386,7 +390,8 @@ func (t *teller) committed(ctx context.Context, group string, m *Message) (int64
 	return 0, nil
 }
 
-// groupsOf lists the groups of either protocol that read a topic. A broker knows those whose offsets it has.
+// groupsOf lists the groups of either protocol that consume a topic. Each broker reports the groups whose offsets it
+// stores.
 func (c *Client) groupsOf(ctx context.Context, topic string) ([]string, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -408,10 +413,10 @@ func (c *Client) groupsOf(ctx context.Context, topic string) ([]string, error) {
 	return slices.Compact(groups), nil
 }
 
-// ErrNoStory ends the error of Stories that finds no message.
-var ErrNoStory = errors.New("no client has traced one")
+// ErrNoTrace is wrapped by the error that Traces returns when no message matches.
+var ErrNoStory = errors.New("no client trace was found")
 
-// errNoStory says that nobody knows a message.
+// errNoTrace returns the error for a key that matches no message.
 func errNoStory(key, topic string) error {
 	if topic != "" {
 		return fmt.Errorf("topic %q has no message with key or id %q, and %w", topic, key, ErrNoStory)

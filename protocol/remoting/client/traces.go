@@ -10,13 +10,14 @@ import (
 	"time"
 )
 
-// trace is a step that a client has written down, and of which message.
+// clientTrace is a step reported by a client, with the id of its message.
 type trace struct {
 	Step
 	id string
 }
 
-// of says whether a trace is of a message that has an id, or, if it is a Kafka record's, one of these offset message ids.
+// matches reports whether the trace belongs to the message with the unique id or, for a Kafka record, with one of the
+// offset message ids.
 func (t *trace) of(id string, places []string) bool {
 	if id != "" {
 		return t.id == id
@@ -24,14 +25,15 @@ func (t *trace) of(id string, places []string) bool {
 	return slices.ContainsFunc(places, func(place string) bool { return samePlace(t.id, place) })
 }
 
-// storyTraces bounds the messages with traces that are read for a key.
+// traceMessageLimit limits the trace messages read per key.
 const storyTraces = 64
 
-// traces finds what clients have written of the messages with a key. RocketMQ's clients do so where their trace is switched on.
+// clientTraces returns the steps that clients reported for a key. RocketMQ clients report them if message tracing is
+// enabled.
 func (t *teller) traces(ctx context.Context, key string) ([]trace, error) {
 	found, err := t.client.Find(ctx, t.options.TraceTopic, Query{Key: key, Max: storyTraces})
 	if refused := new(Refused); errors.As(err, &refused) {
-		return nil, nil // nobody has written any
+		return nil, nil // no client has written traces
 	}
 	if err != nil {
 		return nil, err
@@ -43,8 +45,8 @@ func (t *teller) traces(ctx context.Context, key string) ([]trace, error) {
 	return all, nil
 }
 
-// traced tells the stories of messages that the cluster does not have, as far as clients know them: those that were recalled, rolled back, or deleted
-// since.
+// tracesFromClients builds traces from client reports alone, for messages that are not stored in the cluster: recalled,
+// rolled back or deleted messages.
 func (t *teller) traced(ctx context.Context) ([]Story, error) {
 	all, err := t.traces(ctx, t.key)
 	if err != nil {
@@ -67,13 +69,14 @@ func (t *teller) traced(ctx context.Context) ([]Story, error) {
 	return stories, nil
 }
 
-// Characters that part the steps in a message of traces, and the words of a step (class TraceConstants).
+// Separators between the steps of a trace message and between the fields of a step (class TraceConstants).
 const (
 	traceStep = "\x02"
 	traceWord = "\x01"
 )
 
-// readTraces reads the body of a message of traces (class TraceDataEncoder). Anybody can write to that topic, so what makes no sense is passed over.
+// readTraces parses the body of a trace message (class TraceDataEncoder). Any client can write to the trace topic, so
+// malformed entries are skipped.
 func readTraces(m *Message) []trace {
 	var all []trace
 	for step := range strings.SplitSeq(string(m.Body), traceStep) {
@@ -88,7 +91,7 @@ func readTraces(m *Message) []trace {
 		switch words[0] {
 		case "Pub": // time region group topic id tags keys store-host length took kind offset-id success client
 			t = trace{Step: Step{Time: millis(word(1)), What: StepSent, Group: word(3), TookMS: number32(word(10))}, id: word(5)}
-			t.Failed = slices.Contains(words[min(12, len(words)):], "false") // older clients write no offset id before it
+			t.Failed = slices.Contains(words[min(12, len(words)):], "false") // older clients omit the offset id before it
 		case "SubAfter": // order id took success keys code time group
 			t = trace{Step: Step{Time: millis(word(7)), What: StepConsumed, Group: word(8), TookMS: number32(word(3)), Failed: word(4) == "false"}, id: word(2)}
 		case "EndTransaction": // time region group topic id tags keys store-host kind transaction state checked
@@ -96,17 +99,17 @@ func readTraces(m *Message) []trace {
 			if word(11) == "ROLLBACK_MESSAGE" {
 				t.What = StepRolledBack
 			} else if word(11) != "COMMIT_MESSAGE" {
-				continue // it has not decided
+				continue // the transaction is undecided
 			}
 		case "Recall": // time region group topic id success
 			t = trace{Step: Step{Time: millis(word(1)), What: StepRecalled, Group: word(3), Failed: word(6) == "false"}, id: word(5)}
 		default:
-			continue // SubBefore among them: the end of a consumption says as much
+			continue // includes SubBefore, which adds nothing to SubAfter
 		}
 		if t.id == "" {
 			continue
 		}
-		if t.Time.IsZero() { // older consumers write none
+		if t.Time.IsZero() { // older consumers omit the time
 			t.Time = m.Born
 		}
 		t.Client = m.BornHost
@@ -115,7 +118,7 @@ func readTraces(m *Message) []trace {
 	return all
 }
 
-// number32 reads a number; 0 if it is none.
+// number32 parses a 32-bit number. It returns 0 for invalid input.
 func number32(text string) int64 {
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil {
@@ -124,7 +127,7 @@ func number32(text string) int64 {
 	return n
 }
 
-// millis reads a time as clients write it; the zero time if it is none.
+// millis parses a timestamp in ms. It returns the zero time for invalid input.
 func millis(text string) time.Time {
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || ms <= 0 || ms > math.MaxInt64/int64(time.Millisecond) {

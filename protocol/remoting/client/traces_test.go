@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestReadTraces reads what clients of all lines write (class TraceDataEncoder), and passes over what anybody else may have written.
+// TestReadTraces parses the trace formats of all client versions (class TraceDataEncoder) and skips malformed entries.
 func TestReadTraces(t *testing.T) {
 	sent := Message{Born: time.UnixMilli(7).UTC(), BornHost: "10.0.0.7:1"}
 	for _, tt := range []struct{ body, want string }{

@@ -12,14 +12,14 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// waiting is a message that consumers don't see yet. Its offset is -1.
+// pendingMessage is a delayed or half message, which is not yet visible to consumers. Its offset is -1.
 type waiting struct {
 	Message
-	due   time.Time // zero: it waits for its producer's decision
-	group string    // the producer's
+	due   time.Time // zero for a half message
+	group string    // producer group
 }
 
-// same says whether it is the message itself, or a copy that a group gets once more.
+// same reports whether w is m itself or a retry copy of m.
 func (w *waiting) same(m *Message) bool {
 	return w.Broker == m.Broker && samePlace(w.OffsetID, m.OffsetID) || isCopy(&w.Message, m)
 }
@@ -34,11 +34,11 @@ func (w *waiting) step() Step {
 	return Step{Time: w.due, What: StepWaits, Place: w.place()}
 }
 
-// place is the partition in which it will lie.
+// location returns the destination topic and partition.
 func (w *waiting) place() string { return fmt.Sprint(w.Topic, " ", w.Partition) }
 
-// waitingWith finds the messages that wait for their time, or for their producer's decision, and have a key. It reads them one after the other, up to a
-// bound, those first that fall due first. Only duolog's nodes tell what waits.
+// findPending returns the delayed and half messages that match a key. It scans them sequentially, earliest due time
+// first, up to a limit. Only duolog nodes can list these messages.
 func (c *Client) waitingWith(ctx context.Context, key string) ([]waiting, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *Client) waitingWith(ctx context.Context, key string) ([]waiting, error)
 		for _, list := range []func(context.Context, Broker, string) ([]waiting, error){c.delayedWith, c.preparedWith} {
 			found, err := list(ctx, b, key)
 			if refused := new(Refused); errors.As(err, &refused) && refused.Code == remoting.RequestCodeNotSupported {
-				continue // it is another's
+				continue // not a duolog broker
 			}
 			if err != nil {
 				return nil, err
@@ -114,7 +114,7 @@ func (c *Client) preparedWith(ctx context.Context, b Broker, key string) (all []
 	return all, nil
 }
 
-// page asks for a part of a list.
+// page requests one page of a list.
 func (c *Client) page(ctx context.Context, b Broker, code remoting.RequestCode, after string, into any) error {
 	answer, err := c.AskBroker(ctx, b, remoting.NewRequest(code).Field("after", after))
 	if err != nil {
@@ -126,12 +126,13 @@ func (c *Client) page(ctx context.Context, b Broker, code remoting.RequestCode, 
 	return nil
 }
 
-// HasKey says whether a message has a key: its unique id, all of its KEYS, or one of them.
+// HasKey reports whether key equals a message's unique id, its whole KEYS property, or one of its keys.
 func HasKey(key, id, keys string) bool {
 	return key == id || key == keys || slices.Contains(strings.Fields(keys), key)
 }
 
-// waitingAt reads a message that waits, by its position on a broker. There is none if it has been delivered, or taken back, in between.
+// readPending reads a pending message by its position on a broker. The result is empty if the message has since been
+// delivered or recalled.
 func (c *Client) waitingAt(ctx context.Context, b Broker, position int64, partition *int32) ([]waiting, error) {
 	answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", position))
 	if refused := new(Refused); errors.As(err, &refused) {
