@@ -8,10 +8,11 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// UPDATE_AND_CREATE_ACL_CONFIG and its kin are how tools of RocketMQ 4 set up access (class PlainAccessConfig): an account, which is a user here, with
-// permissions, which are rules.
+// UPDATE_AND_CREATE_ACL_CONFIG and related requests are the ACL API of RocketMQ 4 tools (class PlainAccessConfig). An
+// account maps to a user, and its permissions map to ACLs.
 
-// configFields are the fields that have permissions: those of one account for all topics or groups, and NAME=PERMISSION, comma separated.
+// configFields are the request fields that hold permissions: the account's default for all topics or groups, and a
+// comma-separated list of NAME=PERMISSION.
 var configFields = []struct {
 	kind, all, some string
 }{
@@ -31,9 +32,9 @@ func (r *request) setAccessConfig(ctx context.Context) error {
 	case fields.Err() != nil:
 		return fields.Err()
 	case from != "":
-		return refuse(remoting.NoPermission, "an address can't take the place of a signature (whiteRemoteAddress): rules may name an address, and need the signature, too")
+		return refuse(remoting.NoPermission, "whiteRemoteAddress is not supported: an address cannot replace a signature; ACLs can restrict the address of a signed request")
 	case secret == "" && !exists:
-		return refuse(remoting.NoPermission, "there is no user %q, and a new one needs a secretKey", clip(name))
+		return refuse(remoting.NoPermission, "user %q does not exist, and creating a user requires a secretKey", clip(name))
 	}
 	principal := userPrincipal(name)
 	rules, about := []image.ACL{}, map[image.Pattern]bool{}
@@ -61,7 +62,7 @@ func (r *request) setAccessConfig(ctx context.Context) error {
 				return err
 			}
 			about[of[0].Pattern] = true
-			if resource != image.Wildcard || e.Decision == image.Allow.String() { // nobody may do anything by default
+			if resource != image.Wildcard || e.Decision == image.Allow.String() { // access is denied by default
 				rules = append(rules, of...)
 			}
 		}
@@ -77,7 +78,7 @@ func (r *request) setAccessConfig(ctx context.Context) error {
 	return r.front.setRules(ctx, principal, func(p image.Pattern) bool { return about[p] }, rules)
 }
 
-// entryOf reads a permission: DENY, PUB, SUB, or both.
+// entryOf parses a permission: DENY, PUB, SUB, or PUB|SUB.
 func entryOf(resource, permission string) (remoting.AccessEntry, error) {
 	e := remoting.AccessEntry{Resource: resource, Decision: image.Allow.String()}
 	for word := range strings.SplitSeq(permission, "|") {
@@ -91,7 +92,7 @@ func entryOf(resource, permission string) (remoting.AccessEntry, error) {
 		case "ANY":
 			e.Actions = append(e.Actions, "Pub", "Sub")
 		default:
-			return e, refuse(remoting.NoPermission, "the permission of %s is %q, there are DENY, PUB, SUB and PUB|SUB", clip(resource), clip(permission))
+			return e, refuse(remoting.NoPermission, "invalid permission for %s: %q; use DENY, PUB, SUB or PUB|SUB", clip(resource), clip(permission))
 		}
 	}
 	return e, nil
@@ -100,12 +101,13 @@ func entryOf(resource, permission string) (remoting.AccessEntry, error) {
 func deleteAccessConfig(ctx context.Context, r *request) *remoting.Command {
 	name, _ := r.Fields.Get("accessKey")
 	if _, exists := r.front.cluster.Image().User(name); !exists {
-		return r.failure(refuse(remoting.SystemError, "there is no user %q", clip(name)))
+		return r.failure(refuse(remoting.SystemError, "user %q does not exist", clip(name)))
 	}
 	return r.done(r.front.deleteUser(ctx, name))
 }
 
-// accessConfigVersion tells tools whether all brokers have the same rules, which they always do.
+// accessConfigVersion returns the ACL version, which tools use to check that all brokers have the same ACLs. They
+// always do.
 func accessConfigVersion(r *request) *remoting.Command {
 	via, img := r.via(), r.front.cluster.Image()
 	shard, err := r.front.shard(img, via, "")

@@ -12,15 +12,16 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// AUTH_CREATE_ACL and its kin (class AuthorizationMetadataManagerImpl): the rules of the metadata in RocketMQ's words. An entry says what a user may do
-// with one resource, and takes the place of whatever was said of the two before.
+// AUTH_CREATE_ACL and related requests (class AuthorizationMetadataManagerImpl) expose the metadata's ACLs in
+// RocketMQ's terms. An entry defines a user's access to one resource and replaces all earlier ACLs for that user and
+// resource.
 
 type word struct {
 	action     string
 	operations []image.Operation
 }
 
-// words are RocketMQ's actions, each with the operations that it stands for. An operation is shown as the first action that has it.
+// aclActions maps RocketMQ's actions to ACL operations. An operation is displayed as the first action that includes it.
 var words = []word{
 	{"All", []image.Operation{image.All}},
 	{"Pub", []image.Operation{image.Write}},
@@ -32,7 +33,7 @@ var words = []word{
 	{"List", []image.Operation{image.DescribeOp}},
 }
 
-// actionOf is how an operation is shown; false for those that RocketMQ has no word for.
+// actionOf returns the RocketMQ action for an operation, or false if there is none.
 func actionOf(o image.Operation) (string, bool) {
 	for _, w := range words {
 		if slices.Contains(w.operations, o) {
@@ -42,10 +43,10 @@ func actionOf(o image.Operation) (string, bool) {
 	return "", false
 }
 
-// kinds are RocketMQ's names of resources.
+// kinds are RocketMQ's names of resource types.
 var kinds = map[image.ResourceType]string{image.TopicResource: "Topic", image.GroupResource: "Group", image.ClusterResource: "Cluster"}
 
-// patternsOf reads a resource: Topic:orders, Group:billing*, Topic:*, Cluster:anything, or * for all.
+// patternsOf parses a resource: Topic:orders, Group:billing*, Topic:*, Cluster:anything, or * for all.
 func patternsOf(resource string) ([]image.Pattern, error) {
 	if resource == image.Wildcard {
 		return everyPattern(), nil
@@ -62,10 +63,10 @@ func patternsOf(resource string) ([]image.Pattern, error) {
 			return []image.Pattern{{Type: t, Match: image.Literal, Name: name}}, nil
 		}
 	}
-	return nil, refuse(remoting.NoPermission, "%q is no resource: there are Topic:NAME, Group:NAME and Cluster:NAME, * behind a name's beginning, and * alone", clip(resource))
+	return nil, refuse(remoting.NoPermission, "invalid resource %q: use Topic:NAME, Group:NAME or Cluster:NAME, where NAME may end in *, or * alone", clip(resource))
 }
 
-// everyPattern is about every topic, every group and the cluster.
+// everyPattern returns patterns that match every topic, every group and the cluster.
 func everyPattern() []image.Pattern {
 	return []image.Pattern{
 		{Type: image.TopicResource, Match: image.Literal, Name: image.Wildcard}, {Type: image.GroupResource, Match: image.Literal, Name: image.Wildcard},
@@ -75,7 +76,7 @@ func everyPattern() []image.Pattern {
 
 func allPatterns(p image.Pattern) bool { return slices.Contains(everyPattern(), p) }
 
-// everything are the rules by which a user may do everything.
+// superUserACLs returns the ACLs that allow a principal every operation on every resource.
 func everything(principal string) (all []image.ACL) {
 	for _, p := range everyPattern() {
 		all = append(all, image.ACL{Pattern: p, Rule: image.Rule{Principal: principal, Host: image.Wildcard, Operation: image.All, Permission: image.Allow}})
@@ -94,7 +95,7 @@ func resourceOf(p image.Pattern) (string, bool) {
 	return kind + ":" + p.Name, ok
 }
 
-// rulesOf makes an entry the metadata's rules.
+// rulesOf converts an entry to metadata ACLs.
 func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err error) {
 	patterns, err := patternsOf(e.Resource)
 	if err != nil {
@@ -105,10 +106,10 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 	case strings.EqualFold(e.Decision, image.Deny.String()):
 		permission = image.Deny
 	case !strings.EqualFold(e.Decision, image.Allow.String()):
-		return nil, refuse(remoting.NoPermission, "the decision about %s is %q, there are Allow and Deny", clip(e.Resource), clip(e.Decision))
+		return nil, refuse(remoting.NoPermission, "invalid decision for %s: %q; use Allow or Deny", clip(e.Resource), clip(e.Decision))
 	}
 	if len(e.Actions) == 0 {
-		return nil, refuse(remoting.NoPermission, "the entry about %s names no action", clip(e.Resource))
+		return nil, refuse(remoting.NoPermission, "the entry for %s has no actions", clip(e.Resource))
 	}
 	hosts := e.Sources
 	if len(hosts) == 0 {
@@ -116,12 +117,12 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 	}
 	for _, host := range hosts {
 		if _, ok := image.HostRange(host); !ok && host != image.Wildcard {
-			return nil, refuse(remoting.NoPermission, "%q is no address and no range of addresses, such as 10.0.0.7 or 10.0.0.0/24", clip(host))
+			return nil, refuse(remoting.NoPermission, "invalid source %q: use an IP address or a CIDR range, such as 10.0.0.7 or 10.0.0.0/24", clip(host))
 		}
 		for _, action := range e.Actions {
 			i := slices.IndexFunc(words, func(w word) bool { return strings.EqualFold(w.action, strings.TrimSpace(action)) })
 			if i < 0 {
-				return nil, refuse(remoting.NoPermission, "%q is no action", clip(action))
+				return nil, refuse(remoting.NoPermission, "unknown action %q", clip(action))
 			}
 			for _, o := range words[i].operations {
 				for _, p := range patterns {
@@ -133,7 +134,8 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 	return rules, nil
 }
 
-// setRules gives a principal rules, and takes away the others that it has about the patterns that are meant. What stays is never missing in between.
+// setRules creates the given ACLs and then deletes the principal's other ACLs whose patterns are selected. In this
+// order, a retained ACL is never temporarily missing.
 func (f *Front) setRules(ctx context.Context, principal string, meant func(image.Pattern) bool, rules []image.ACL) error {
 	if len(rules) > 0 {
 		if err := f.alter(ctx, &controller.CreateACLs{ACLs: rules}); err != nil {
@@ -166,9 +168,9 @@ func (f *Front) setRules(ctx context.Context, principal string, meant func(image
 	return nil
 }
 
-var errPermissionsOff = refuse(remoting.SystemError, "permissions are off (authorizer.class.name): whoever may connect may do everything")
+var errPermissionsOff = refuse(remoting.SystemError, "authorization is disabled (authorizer.class.name): all operations are allowed for every client")
 
-// subject is the user that a request about rules is about.
+// subject returns the principal that an ACL request refers to.
 func (r *request) subject() (principal string, err error) {
 	principal, _ = r.Fields.Get("subject")
 	name, isUser := strings.CutPrefix(principal, "User:")
@@ -176,17 +178,17 @@ func (r *request) subject() (principal string, err error) {
 	case !r.front.permissionsOn():
 		return "", errPermissionsOff
 	case principal == "":
-		return "", refuse(remoting.InvalidParameter, "the request names no subject")
+		return "", refuse(remoting.InvalidParameter, "the request has no subject")
 	case !isUser:
-		return "", refuse(remoting.NoPermission, "%q is no subject, one is User:alice", clip(principal))
+		return "", refuse(remoting.NoPermission, "invalid subject %q: expected the form User:alice", clip(principal))
 	}
 	if _, exists := r.front.cluster.Image().User(name); !exists {
-		return "", refuse(remoting.NoPermission, "there is no user %q", clip(name))
+		return "", refuse(remoting.NoPermission, "user %q does not exist", clip(name))
 	}
 	return principal, nil
 }
 
-// setAccess serves AUTH_CREATE_ACL and AUTH_UPDATE_ACL, which do the same in Apache RocketMQ, too.
+// setAccess serves AUTH_CREATE_ACL and AUTH_UPDATE_ACL, which are also equivalent in Apache RocketMQ.
 func setAccess(ctx context.Context, r *request) *remoting.Command {
 	principal, err := r.subject()
 	if err != nil {
@@ -199,7 +201,7 @@ func setAccess(ctx context.Context, r *request) *remoting.Command {
 	rules, about := []image.ACL{}, map[image.Pattern]bool{}
 	for _, policy := range asked.Policies {
 		if policy.Type != "" && !strings.EqualFold(policy.Type, customPolicy) {
-			return r.failure(refuse(remoting.NoPermission, "policies of type %s are not served: a rule about * holds where no other one allows or denies", clip(policy.Type)))
+			return r.failure(refuse(remoting.NoPermission, "policy type %s is not supported: an ACL for * applies wherever no other ACL allows or denies access", clip(policy.Type)))
 		}
 		for i := range policy.Entries {
 			of, err := rulesOf(principal, &policy.Entries[i])
@@ -213,12 +215,12 @@ func setAccess(ctx context.Context, r *request) *remoting.Command {
 		}
 	}
 	if len(rules) == 0 {
-		return r.failure(refuse(remoting.NoPermission, "the request has no entry"))
+		return r.failure(refuse(remoting.NoPermission, "the request has no ACL entries"))
 	}
 	return r.done(r.front.setRules(ctx, principal, func(p image.Pattern) bool { return about[p] }, rules))
 }
 
-// customPolicy is the type of policies that say something of their own.
+// customPolicy is the type of explicit, non-default policies.
 const customPolicy = "Custom"
 
 func deleteAccess(ctx context.Context, r *request) *remoting.Command {
@@ -259,7 +261,7 @@ func listAccess(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(all), nil)
 }
 
-// accessOf shows the rules of principals, as far as RocketMQ has words for them.
+// accessOf returns the ACLs of the selected principals, omitting those that RocketMQ cannot express.
 func accessOf(img *image.Image, whose func(principal string) bool, resourceFilter string) (all []remoting.AccessRules) {
 	entries := map[string][]remoting.AccessEntry{}
 	for about := range img.AllRules() {

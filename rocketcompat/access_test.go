@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// access asks as an administrator, and returns what the answer says.
+// access sends a request as an administrator and returns the response code and text.
 func access(t *testing.T, c *testClient, code remoting.RequestCode, body string, fields ...string) (remoting.ResponseCode, string) {
 	t.Helper()
 	r := remoting.NewRequest(code)
@@ -24,7 +24,8 @@ func access(t *testing.T, c *testClient, code remoting.RequestCode, body string,
 	return remoting.ResponseCode(answer.Code), answer.Remark + string(answer.Body)
 }
 
-// TestUsersOfRocketMQ: users of its tools log in by either protocol, and nobody is told their passwords.
+// TestUsersOfRocketMQ checks that users created by RocketMQ's tools can authenticate over both protocols, and that
+// passwords are never returned.
 func TestUsersOfRocketMQ(t *testing.T) {
 	n, c, _ := openSigned(t, "admin")
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:admin"}})
@@ -32,43 +33,44 @@ func TestUsersOfRocketMQ(t *testing.T) {
 		code       remoting.RequestCode
 		name, body string
 		want       remoting.ResponseCode
-		says       string
+		remark     string
 	}{
-		{remoting.AuthCreateUser, "", `{"password":"p"}`, remoting.InvalidParameter, "no name"},
+		{remoting.AuthCreateUser, "", `{"password":"p"}`, remoting.InvalidParameter, "name is missing"},
 		{remoting.AuthCreateUser, "alice", `{"username":"alice"}`, remoting.NoPermission, "no password"},
-		{remoting.AuthUpdateUser, "alice", `{"password":"p"}`, remoting.NoPermission, "no user"},
+		{remoting.AuthUpdateUser, "alice", `{"password":"p"}`, remoting.NoPermission, "does not exist"},
 		{remoting.AuthGetUser, "alice", "", remoting.Success, ""},
 		{remoting.AuthCreateUser, "alice", `{"username":"alice","password":"pencil","userType":"Normal"}`, remoting.Success, ""},
 		{remoting.AuthCreateUser, "alice", `{"password":"pencil"}`, remoting.Success, ""},
 		{remoting.AuthCreateUser, "alice", `{"password":"pen"}`, remoting.NoPermission, "exists"},
-		{remoting.AuthUpdateUser, "alice", `{"userStatus":"asleep"}`, remoting.NoPermission, "there are enable and disable"},
-		{remoting.AuthUpdateUser, "alice", `{"userType":"Odd"}`, remoting.NoPermission, "there are Super and Normal"},
+		{remoting.AuthUpdateUser, "alice", `{"userStatus":"asleep"}`, remoting.NoPermission, "use enable or disable"},
+		{remoting.AuthUpdateUser, "alice", `{"userType":"Odd"}`, remoting.NoPermission, "use Super or Normal"},
 		{remoting.AuthGetUser, "alice", "", remoting.Success, `{"username":"alice","userType":"Normal","userStatus":"enable"}`},
 		{remoting.AuthUpdateUser, "alice", `{"userType":"super"}`, remoting.Success, ""},
 		{remoting.AuthListUser, "", "", remoting.Success, `[{"username":"admin","userType":"Super","userStatus":"enable"},{"username":"alice","userType":"Super","userStatus":"enable"}]`},
 		{remoting.AuthUpdateUser, "alice", `{"userType":"Normal"}`, remoting.Success, ""},
 		{remoting.AuthGetUser, "alice", "", remoting.Success, `{"username":"alice","userType":"Normal","userStatus":"enable"}`},
 	} {
-		if code, says := access(t, c, test.code, test.body, "username", test.name); code != test.want || !strings.Contains(says, test.says) || test.says == "" && says != "" {
-			t.Errorf("%v %s %s: %v %s", test.code, test.name, test.body, code, says)
+		if code, remark := access(t, c, test.code, test.body, "username", test.name); code != test.want || !strings.Contains(remark, test.remark) || test.remark == "" && remark != "" {
+			t.Errorf("%v %s %s: %v %s", test.code, test.name, test.body, code, remark)
 		}
 	}
-	if _, says := access(t, c, remoting.AuthListUser, "", "filter", "nobody"); says != "[]" {
-		t.Errorf("no users are listed as %q", says)
+	if _, remark := access(t, c, remoting.AuthListUser, "", "filter", "nobody"); remark != "[]" {
+		t.Errorf("no users are listed as %q", remark)
 	}
 	alice, _ := n.Image().User("alice")
 	if c, ok := alice.Credential(scram.SHA256); !ok || !c.Matches("pencil") {
 		t.Error("the user can't log in by Kafka's protocol")
 	}
-	if code, says := access(t, c, remoting.AuthDeleteUser, "", "username", "alice"); code != remoting.Success {
-		t.Error(code, says)
+	if code, remark := access(t, c, remoting.AuthDeleteUser, "", "username", "alice"); code != remoting.Success {
+		t.Error(code, remark)
 	}
 	if _, there := n.Image().User("alice"); there {
 		t.Error("the user is still there")
 	}
 }
 
-// TestDisabledUsers: they can neither sign nor log in, also with a new password, until they are enabled again.
+// TestDisabledUsers checks that a disabled user can neither sign nor authenticate, even with a new password, until
+// enabled again.
 func TestDisabledUsers(t *testing.T) {
 	n, c, _ := openSigned(t, "admin", "alice")
 	for _, step := range []struct {
@@ -79,8 +81,8 @@ func TestDisabledUsers(t *testing.T) {
 		{`{"password":"password of alice"}`, "disable", false},
 		{`{"userStatus":"enable"}`, "enable", true},
 	} {
-		if code, says := access(t, c, remoting.AuthUpdateUser, step.change, "username", "alice"); code != remoting.Success {
-			t.Fatal(code, says)
+		if code, remark := access(t, c, remoting.AuthUpdateUser, step.change, "username", "alice"); code != remoting.Success {
+			t.Fatal(code, remark)
 		}
 		if _, shown := access(t, c, remoting.AuthGetUser, "", "username", "alice"); !strings.Contains(shown, `"userStatus":"`+step.status) {
 			t.Errorf("after %s the user is %s", step.change, shown)
@@ -93,11 +95,11 @@ func TestDisabledUsers(t *testing.T) {
 	}
 }
 
-// TestRulesOfRocketMQ: its tools set and show the rules that Kafka's do.
+// TestACLsOfRocketMQ checks that RocketMQ's tools set and list the same ACLs as Kafka's.
 func TestRulesOfRocketMQ(t *testing.T) {
 	n, c, _ := openSigned(t, "admin", "alice")
-	if code, says := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); code != remoting.SystemError || !strings.Contains(says, "permissions are off") {
-		t.Error(code, says)
+	if code, remark := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); code != remoting.SystemError || !strings.Contains(remark, "authorization is disabled") {
+		t.Error(code, remark)
 	}
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:admin"}})
 	set := func(entry string) (remoting.ResponseCode, string) {
@@ -105,12 +107,12 @@ func TestRulesOfRocketMQ(t *testing.T) {
 	}
 	for _, entry := range []string{
 		`{"resource":"Topic:orders","actions":["Pub","Sub"],"decision":"Allow"}`,
-		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1","10.1.0.0/16"],"decision":"allow"}`, // in place of the one before
+		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1","10.1.0.0/16"],"decision":"allow"}`, // replaces the previous entry
 		`{"resource":"Group:bill*","actions":["Sub","Get"],"decision":"Allow"}`,
 		`{"resource":"Cluster:shop","actions":["Update"],"decision":"Deny"}`,
 	} {
-		if code, says := set(entry); code != remoting.Success {
-			t.Errorf("%s: %v %s", entry, code, says)
+		if code, remark := set(entry); code != remoting.Success {
+			t.Errorf("%s: %v %s", entry, code, remark)
 		}
 	}
 	want := `{"subject":"User:alice","policies":[{"policyType":"Custom","entries":[` +
@@ -118,37 +120,37 @@ func TestRulesOfRocketMQ(t *testing.T) {
 		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.1.0.0/16"],"decision":"Allow"},` +
 		`{"resource":"Group:bill*","actions":["Sub","Get"],"sourceIps":[],"decision":"Allow"},` +
 		`{"resource":"Cluster:*","actions":["Update"],"sourceIps":[],"decision":"Deny"}]}]}`
-	if _, says := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); says != want {
-		t.Errorf("%s", says)
+	if _, remark := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); remark != want {
+		t.Errorf("%s", remark)
 	}
 	if rules, ok := n.Image().Rules(image.Pattern{Type: image.GroupResource, Match: image.Prefixed, Name: "bill"}); !ok || len(rules.Rules) != 3 {
 		t.Errorf("Kafka's tools see %+v", rules)
 	}
-	for entry, says := range map[string]string{
-		`{"resource":"Namespace:a","actions":["Pub"],"decision":"Allow"}`:                                   "no resource",
-		`{"resource":"Topic:a","actions":["Any"],"decision":"Allow"}`:                                       "no action",
-		`{"resource":"Topic:a","actions":[],"decision":"Allow"}`:                                            "names no action",
-		`{"resource":"Topic:a","actions":["Pub"],"decision":"Perhaps"}`:                                     "Allow and Deny",
-		`{"resource":"Topic:a","actions":["Pub"],"sourceIps":["10.0.0.0/33"],"decision":"Allow"}`:           "no address",
-		`{"resource":"Topic:a","actions":["Pub"],"decision":"Allow"}]},{"policyType":"Default","entries":[`: "not served",
-		``: "no entry",
+	for entry, remark := range map[string]string{
+		`{"resource":"Namespace:a","actions":["Pub"],"decision":"Allow"}`:                                   "invalid resource",
+		`{"resource":"Topic:a","actions":["Any"],"decision":"Allow"}`:                                       "unknown action",
+		`{"resource":"Topic:a","actions":[],"decision":"Allow"}`:                                            "has no actions",
+		`{"resource":"Topic:a","actions":["Pub"],"decision":"Perhaps"}`:                                     "Allow or Deny",
+		`{"resource":"Topic:a","actions":["Pub"],"sourceIps":["10.0.0.0/33"],"decision":"Allow"}`:           "invalid source",
+		`{"resource":"Topic:a","actions":["Pub"],"decision":"Allow"}]},{"policyType":"Default","entries":[`: "not supported",
+		``: "no ACL entries",
 	} {
-		if code, got := set(entry); code != remoting.NoPermission || !strings.Contains(got, says) {
+		if code, got := set(entry); code != remoting.NoPermission || !strings.Contains(got, remark) {
 			t.Errorf("%s: %v %s", entry, code, got)
 		}
 	}
-	if code, says := access(t, c, remoting.AuthDeleteACL, "", "subject", "User:alice", "resource", "Group:bill*"); code != remoting.Success {
-		t.Error(code, says)
+	if code, remark := access(t, c, remoting.AuthDeleteACL, "", "subject", "User:alice", "resource", "Group:bill*"); code != remoting.Success {
+		t.Error(code, remark)
 	}
 	var left []remoting.AccessRules
-	_, says := access(t, c, remoting.AuthListACL, "", "subjectFilter", "ali", "resourceFilter", "")
-	must.OK(t, json.Unmarshal([]byte(says), &left))
+	_, remark := access(t, c, remoting.AuthListACL, "", "subjectFilter", "ali", "resourceFilter", "")
+	must.OK(t, json.Unmarshal([]byte(remark), &left))
 	if len(left) != 1 || len(left[0].Policies[0].Entries) != 3 {
 		t.Errorf("%+v", left)
 	}
 }
 
-// TestAccountsOfRocketMQ4: an account of its tools is a user with rules.
+// TestAccountsOfRocketMQ4 checks that a RocketMQ 4 account maps to a user with ACLs.
 func TestAccountsOfRocketMQ4(t *testing.T) {
 	n, c, _ := openSigned(t, "admin")
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:admin"}})
@@ -157,15 +159,15 @@ func TestAccountsOfRocketMQ4(t *testing.T) {
 	}
 	for _, test := range []struct {
 		fields []string
-		says   string
+		remark string
 	}{
-		{[]string{"topicPerms", "a=PUB"}, "needs a secretKey"},
-		{[]string{"secretKey", "12345678", "whiteRemoteAddress", "10.*"}, "can't take the place"},
-		{[]string{"secretKey", "12345678", "topicPerms", "a=WRITE"}, "there are DENY"},
+		{[]string{"topicPerms", "a=PUB"}, "requires a secretKey"},
+		{[]string{"secretKey", "12345678", "whiteRemoteAddress", "10.*"}, "cannot replace a signature"},
+		{[]string{"secretKey", "12345678", "topicPerms", "a=WRITE"}, "use DENY"},
 		{[]string{"secretKey", "12345678", "admin", "false", "defaultTopicPerm", "DENY", "defaultGroupPerm", "SUB", "topicPerms", "a=PUB|SUB, b=DENY"}, ""},
 	} {
-		if code, says := set(test.fields...); code == remoting.Success != (test.says == "") || !strings.Contains(says, test.says) {
-			t.Errorf("%v: %v %s", test.fields, code, says)
+		if code, remark := set(test.fields...); code == remoting.Success != (test.remark == "") || !strings.Contains(remark, test.remark) {
+			t.Errorf("%v: %v %s", test.fields, code, remark)
 		}
 	}
 	may := func(o image.Operation, kind image.ResourceType, name string) bool {
@@ -174,10 +176,10 @@ func TestAccountsOfRocketMQ4(t *testing.T) {
 	if !may(image.Write, image.TopicResource, "a") || !may(image.Read, image.GroupResource, "any") || may(image.Read, image.TopicResource, "b") || may(image.Read, image.TopicResource, "c") {
 		t.Error("the rules are not what the account has")
 	}
-	if code, says := access(t, c, remoting.GetBrokerClusterACLInfo, ""); code != remoting.Success {
-		t.Error(code, says)
+	if code, remark := access(t, c, remoting.GetBrokerClusterACLInfo, ""); code != remoting.Success {
+		t.Error(code, remark)
 	}
-	if code, says := access(t, c, remoting.DeleteACLConfig, "", "accessKey", "shop"); code != remoting.Success || may(image.Write, image.TopicResource, "a") {
-		t.Error(code, says)
+	if code, remark := access(t, c, remoting.DeleteACLConfig, "", "accessKey", "shop"); code != remoting.Success || may(image.Write, image.TopicResource, "a") {
+		t.Error(code, remark)
 	}
 }

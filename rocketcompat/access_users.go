@@ -13,8 +13,9 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// AUTH_CREATE_USER and its kin (class AuthenticationMetadataManagerImpl): the same users who log in by Kafka's protocol. Their passwords come in clear,
-// and are kept encrypted, because signatures are checked by them.
+// AUTH_CREATE_USER and related requests (class AuthenticationMetadataManagerImpl) manage the same users that
+// authenticate over the Kafka protocol. Passwords arrive in plaintext and are stored encrypted, because signature
+// verification needs the password itself.
 
 // Types of users, and their statuses.
 const (
@@ -29,12 +30,12 @@ const saltBytes = 24
 
 func userPrincipal(name string) string { return "User:" + name }
 
-// accessUser reads the user that a request is about.
+// accessUser decodes the user in a request.
 func accessUser(r *request) (remoting.AccessUser, error) {
 	var u remoting.AccessUser
 	name, _ := r.Fields.Get("username")
 	if name == "" {
-		return u, refuse(remoting.InvalidParameter, "the user has no name")
+		return u, refuse(remoting.InvalidParameter, "the user name is missing")
 	}
 	if len(r.Body) > 0 {
 		if err := remoting.DecodeBody(r.Body, &u); err != nil {
@@ -43,7 +44,7 @@ func accessUser(r *request) (remoting.AccessUser, error) {
 	}
 	u.Name = name
 	if u.Status != "" && !strings.EqualFold(u.Status, enabled) && !strings.EqualFold(u.Status, disabled) {
-		return u, refuse(remoting.NoPermission, "the status of user %q is %q, there are %s and %s", clip(name), clip(u.Status), enabled, disabled)
+		return u, refuse(remoting.NoPermission, "invalid status for user %q: %q; use %s or %s", clip(name), clip(u.Status), enabled, disabled)
 	}
 	return u, nil
 }
@@ -55,9 +56,9 @@ func createUser(ctx context.Context, r *request) *remoting.Command {
 	}
 	if user, exists := r.front.cluster.Image().User(u.Name); exists {
 		if password, kept := r.front.passwords.Open(user.Name, user.Password); kept && subtle.ConstantTimeCompare([]byte(password), []byte(u.Password)) == 1 {
-			return r.ok() // tools make a user on each broker of a cluster
+			return r.ok() // tools create the user on every broker of a cluster
 		}
-		return r.failure(refuse(remoting.NoPermission, "user %q exists", clip(u.Name)))
+		return r.failure(refuse(remoting.NoPermission, "user %q already exists", clip(u.Name)))
 	}
 	if u.Password == "" {
 		return r.failure(refuse(remoting.NoPermission, "user %q has no password", clip(u.Name)))
@@ -71,12 +72,12 @@ func updateUser(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if _, exists := r.front.cluster.Image().User(u.Name); !exists {
-		return r.failure(refuse(remoting.NoPermission, "there is no user %q", clip(u.Name)))
+		return r.failure(refuse(remoting.NoPermission, "user %q does not exist", clip(u.Name)))
 	}
 	return r.done(r.front.setUser(ctx, u))
 }
 
-// setUser changes what a request says of a user.
+// setUser updates the user attributes that are set in u.
 func (f *Front) setUser(ctx context.Context, u remoting.AccessUser) error {
 	if u.Password != "" {
 		if err := f.setPassword(ctx, u.Name, u.Password); err != nil {
@@ -99,16 +100,16 @@ func (f *Front) setUser(ctx context.Context, u remoting.AccessUser) error {
 		}
 		return f.setRules(ctx, userPrincipal(u.Name), allPatterns, nil)
 	}
-	return refuse(remoting.NoPermission, "the type of user %q is %q, there are %s and %s", clip(u.Name), clip(u.Type), superUser, normalUser)
+	return refuse(remoting.NoPermission, "invalid type for user %q: %q; use %s or %s", clip(u.Name), clip(u.Type), superUser, normalUser)
 }
 
-// setPassword lets a user log in by every mechanism of both protocols.
+// setPassword stores a user's credentials for every authentication mechanism of both protocols.
 func (f *Front) setPassword(ctx context.Context, user, password string) error {
 	if f.passwords == nil {
-		return refuse(remoting.SystemError, "signatures are checked by the passwords themselves, and there is no key to keep them encrypted (rocketmq.password.key.file)")
+		return refuse(remoting.SystemError, "cannot store the password needed to verify signatures: no encryption key is configured (rocketmq.password.key.file)")
 	}
 	if most := image.MaxPasswordBytes / 2; len(password) > most {
-		return refuse(remoting.InvalidParameter, "the password has %d bytes, at most %d are kept", len(password), most)
+		return refuse(remoting.InvalidParameter, "the password has %d bytes; the limit is %d", len(password), most)
 	}
 	cmd := &controller.AlterUsers{Passwords: []controller.KeptPassword{{User: user, Password: f.passwords.Seal(user, password)}}}
 	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
@@ -123,7 +124,7 @@ func (f *Front) setPassword(ctx context.Context, user, password string) error {
 	return f.alter(ctx, cmd)
 }
 
-// alter proposes a change that is refused if any part of it is.
+// alter proposes a change and returns an error if any part of it is rejected.
 func (f *Front) alter(ctx context.Context, cmd controller.Answered[controller.AlterConfigsResult]) error {
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
@@ -139,7 +140,7 @@ func (f *Front) alter(ctx context.Context, cmd controller.Answered[controller.Al
 	return nil
 }
 
-// deleteUser takes the user's rules away, too. It is no error if there is no such user.
+// deleteUser also deletes the user's ACLs. Deleting an unknown user is not an error.
 func deleteUser(ctx context.Context, r *request) *remoting.Command {
 	name, _ := r.Fields.Get("username")
 	return r.done(r.front.deleteUser(ctx, name))
@@ -171,7 +172,7 @@ func getUser(r *request) *remoting.Command {
 
 func listUsers(r *request) *remoting.Command {
 	filter, _ := r.Fields.Get("filter")
-	all := []remoting.AccessUser{} // the Dashboard fails on an answer without a list
+	all := []remoting.AccessUser{} // RocketMQ Dashboard fails if the list is null
 	for u := range r.front.cluster.Image().Users() {
 		if strings.Contains(u.Name, filter) {
 			all = append(all, r.front.shownUser(u.Name))
@@ -180,7 +181,7 @@ func listUsers(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(all), nil)
 }
 
-// shownUser is a user without the password.
+// shownUser returns a user without the password.
 func (f *Front) shownUser(name string) remoting.AccessUser {
 	return remoting.AccessUser{Name: name, Type: f.userType(name), Status: f.userStatus(name)}
 }
@@ -192,7 +193,7 @@ func (f *Front) userStatus(name string) string {
 	return enabled
 }
 
-// userType says whether a user may do everything, by super.users or by rules.
+// userType returns Super if super.users or the user's ACLs allow every operation, and Normal otherwise.
 func (f *Front) userType(name string) string {
 	if f.authorizer != nil && slices.Contains(f.authorizer.Settings().SuperUsers, userPrincipal(name)) {
 		return superUser

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Where clients reach the nodes: each gets addresses that belong to the listener by which it came in.
+// Advertised addresses. Each client receives the addresses that correspond to the listener it connected to.
 
 // Protocols of listeners, as nodes register them.
 const (
@@ -22,10 +22,11 @@ const (
 	protocolGRPC       = "GRPC"
 )
 
-// brokerData shows a shard as a broker: id 0 is its leader, and there are no others, since followers serve no clients. If the leader has no listener
-// for RocketMQ's clients, a node that has one is shown in its place, and forwards requests to the leader.
+// brokerData presents a shard as a broker. Id 0 is the leader; there are no other ids, because followers do not serve
+// clients. If the leader has no RocketMQ listener, a node that has one is advertised instead and forwards requests to
+// the leader.
 //
-// Clients that speak gRPC know this node alone, which forwards what others lead.
+// gRPC clients are given only this node, which forwards requests for shards led by other nodes.
 func (f *Front) brokerData(img *image.Image, via Endpoint, s *image.Shard) (remoting.BrokerData, bool) {
 	if f.cameBy(img, via) == protocolGRPC {
 		leader, known := img.Node(leaderOf(s))
@@ -44,8 +45,8 @@ func (f *Front) brokerData(img *image.Image, via Endpoint, s *image.Shard) (remo
 	return broker, ok
 }
 
-// nodesFor returns the nodes that can forward requests for a shard whose leader clients can't reach: first those with a replica, one of which may
-// lead it next.
+// nodesFor returns the nodes that can forward requests for a shard whose leader clients cannot reach. Nodes with a
+// replica come first, because one of them may become the next leader.
 func nodesFor(img *image.Image, s *image.Shard) iter.Seq[*image.Node] {
 	return func(yield func(*image.Node) bool) {
 		for _, r := range s.Replicas {
@@ -65,8 +66,8 @@ func speaksRemoting(node *image.Node) bool {
 	return slices.ContainsFunc(node.Listeners, func(l image.Listener) bool { return l.Protocol == protocolRemoting })
 }
 
-// Homeless says that no node with a replica of a shard has a listener for RocketMQ's clients. They reach it by other nodes, which have a port for it
-// and forward requests.
+// NeedsProxy reports whether no node with a replica of the shard has a RocketMQ listener. Clients then reach the shard
+// through other nodes, which open a port for it and forward requests.
 func Homeless(img *image.Image, s *image.Shard) bool {
 	return !slices.ContainsFunc(s.Replicas, func(r image.Replica) bool {
 		node, ok := img.Node(r.Node)
@@ -85,7 +86,8 @@ func (f *Front) brokerAt(img *image.Image, via Endpoint, s *image.Shard, node im
 	}, true
 }
 
-// address is where a client that came in by via reaches a node's remoting listener, at its port for a shard.
+// address returns the address of a node's remoting port for a shard, as seen by a client connected to the given
+// endpoint.
 func (f *Front) address(img *image.Image, via Endpoint, id image.NodeID, shard image.ShardID) (string, bool) {
 	node, ok := img.Node(id)
 	if !ok || node.Fenced && id != f.cluster.NodeID() {
@@ -104,7 +106,8 @@ func (f *Front) address(img *image.Image, via Endpoint, id image.NodeID, shard i
 	return f.reachable(l, id, via)
 }
 
-// cameBy is the protocol of the listeners that a client can use. Our own tools may come in by those for Kafka's clients, and know them alone.
+// clientProtocol returns the protocol of the listeners that a client can use. duolog's tools may connect through a
+// Kafka listener, and then use only Kafka listeners.
 func (f *Front) cameBy(img *image.Image, via Endpoint) string {
 	if own, ok := img.Node(f.cluster.NodeID()); ok {
 		if l, _ := own.Listener(via.Listener); l.Protocol == protocolKafka || l.Protocol == protocolGRPC {
@@ -114,19 +117,19 @@ func (f *Front) cameBy(img *image.Image, via Endpoint) string {
 	return protocolRemoting
 }
 
-// reachable is a node's listener as a client that came in by via can dial it.
+// reachable returns the address of a node's listener that a client connected to the given endpoint can dial.
 func (f *Front) reachable(l image.Listener, id image.NodeID, via Endpoint) (string, bool) {
 	host := l.Host
 	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
 		if id != f.cluster.NodeID() || !via.Local.IsValid() {
 			return "", false
 		}
-		host = via.Local.Addr().WithZone("").String() // what the client reached us by is what it can reach
+		host = via.Local.Addr().WithZone("").String() // the client has already reached this address
 	}
 	return net.JoinHostPort(host, strconv.Itoa(l.Port)), true
 }
 
-// kafkaAddress is where a client that came in by via reaches this node by Kafka's protocol.
+// kafkaAddress returns this node's Kafka address for a client connected to the given endpoint.
 func (f *Front) kafkaAddress(img *image.Image, via Endpoint) (string, bool) {
 	node, ok := img.Node(f.cluster.NodeID())
 	if !ok {
@@ -139,8 +142,8 @@ func (f *Front) kafkaAddress(img *image.Image, via Endpoint) (string, bool) {
 	return f.reachable(l, node.ID, via)
 }
 
-// NameServers are the addresses at which clients find routes, for those that ask by HTTP for them. Local is where such a client
-// reached this node.
+// NameServers returns the name server addresses for clients that discover them over HTTP. local is the address on which
+// the client reached this node.
 func (f *Front) NameServers(local netip.Addr) []string {
 	var list []string
 	for node := range f.cluster.Image().Nodes() {
@@ -160,7 +163,8 @@ func (f *Front) NameServers(local netip.Addr) []string {
 	return list
 }
 
-// nameServerOf is a node's listener for name server requests: one that is called so, else one for brokers, which answers the same.
+// nameServerOf returns a node's listener for name server requests: a NAMESRV listener or, failing that, a broker
+// listener, which serves the same requests.
 func nameServerOf(node *image.Node) (found image.Listener, ok bool) {
 	for _, l := range node.Listeners {
 		if l.Protocol == protocolNameServer {
@@ -173,8 +177,9 @@ func nameServerOf(node *image.Node) (found image.Listener, ok bool) {
 	return found, ok
 }
 
-// listenerBeside finds a node's listener of a protocol that belongs to the one by which a client came in: the same one; the one
-// whose name differs only in the protocol's, as in NAMESRV_HOST and ROCKETMQ_HOST; one with the same advertised host; any.
+// matchingListener finds the node's listener of a protocol that corresponds to the client's listener. In order of
+// preference: the same listener; one whose name differs only in the protocol, as in NAMESRV_HOST and ROCKETMQ_HOST; one
+// with the same advertised host; any.
 func listenerBeside(node *image.Node, name, protocol string) (image.Listener, bool) {
 	came, _ := node.Listener(name)
 	if came.Protocol == protocol {
@@ -202,8 +207,8 @@ func listenerBeside(node *image.Node, name, protocol string) (image.Listener, bo
 // StoreHost is the address that delivered messages carry as their store host; see storeHost.
 func (f *Front) StoreHost(via Endpoint) netip.AddrPort { return f.storeHost(f.cluster.Image(), via) }
 
-// storeHost is the address that messages carry as their store host: clients connect to it to send messages back, so it
-// is the one at which this client reaches this node.
+// storeHost returns the store host to put in messages. Clients connect to it to send messages back, so it is the
+// address at which this client reaches this node.
 func (f *Front) storeHost(img *image.Image, via Endpoint) netip.AddrPort {
 	if last := f.host.Load(); last != nil && last.img == img && last.via == via {
 		return last.host
@@ -213,7 +218,7 @@ func (f *Front) storeHost(img *image.Image, via Endpoint) netip.AddrPort {
 	return host
 }
 
-// knownHost is what storeHost found last: it is asked for every request, and hardly ever has something else to say.
+// knownHost caches the last result of storeHost, which is called for every request and rarely changes.
 type knownHost struct {
 	img  *image.Image
 	via  Endpoint
@@ -232,5 +237,5 @@ func (f *Front) findStoreHost(img *image.Image, via Endpoint) netip.AddrPort {
 	if err != nil {
 		return via.Local
 	}
-	return netip.AddrPortFrom(via.Local.Addr(), uint16(port)) // the host is a name: its address is the one that was reached
+	return netip.AddrPortFrom(via.Local.Addr(), uint16(port)) // the advertised host is a name: use the IP that the client reached
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// runningInfo serves GET_CONSUMER_RUNNING_INFO. The answer's body is the client's, byte for byte.
+// runningInfo serves GET_CONSUMER_RUNNING_INFO. It relays the client's response body unchanged.
 func runningInfo(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	group, client, stacks := fields.String("consumerGroup"), fields.String("clientId"), fields.OptionalBool("jstackEnable", false)
@@ -26,7 +26,8 @@ func runningInfoRequest(group, client string, stacks bool) *remoting.Command {
 		BoolField("jstackEnable", stacks)
 }
 
-// consumeDirectly serves CONSUME_MESSAGE_DIRECTLY: a consumer consumes a message now, out of turn, and answers with the outcome.
+// consumeDirectly serves CONSUME_MESSAGE_DIRECTLY: a consumer consumes one message immediately, out of order, and
+// responds with the result.
 func consumeDirectly(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	group, client, id := fields.String("consumerGroup"), fields.String("clientId"), fields.String("msgId")
@@ -51,15 +52,15 @@ func consumeDirectly(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	// Consumers are told the broker, which tools leave out.
+	// Consumers need the broker name, which tools omit.
 	request := remoting.NewRequest(remoting.ConsumeMessageDirectly)
 	request.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f remoting.Field) bool { return f.Name == "brokerName" })
 	request.Field("brokerName", s.Name).Body = encoded
 	return r.body(f.askClient(ctx, group, client, request))
 }
 
-// consumerStatus serves INVOKE_BROKER_TO_GET_CONSUMER_STATUS: it asks a group's members, or the one with an address or an id, for their offsets in
-// a topic.
+// consumerStatus serves INVOKE_BROKER_TO_GET_CONSUMER_STATUS. It queries a group's members, or the member with a given
+// address or id, for their offsets in a topic.
 func consumerStatus(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	topic, group, client := fields.String("topic"), fields.String("group"), fields.OptionalString("clientAddr")
@@ -91,33 +92,33 @@ func consumerStatus(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.AppendConsumerStatus(nil, table), nil)
 }
 
-// What tools ask of a client, through the broker.
+// Requests from tools that the broker relays to clients.
 
-// How long a client's answer is waited for. Tools give up after five seconds, but after fifteen where the client has more to do: to consume a
-// message, or to tell all about itself (class Broker2Client waits ten, too).
+// Timeouts for a client's response. Tools time out after five seconds, or after fifteen for slower operations:
+// consuming a message or reporting running info (for which class Broker2Client also waits ten).
 const (
 	clientWait   = 4 * time.Second
 	consumerWait = 10 * time.Second
 )
 
-// askableVersion is the first version of clients that answer questions about themselves (V3_1_8_SNAPSHOT).
+// minQueryableVersion is the first client version that responds to these requests (V3_1_8_SNAPSHOT).
 const askableVersion = 62
 
-// askClient sends a request to one member of a group and returns the body of its answer.
+// callClient sends a request to one member of a group and returns the response body.
 func (f *Front) askClient(ctx context.Context, group, client string, request *remoting.Command) ([]byte, error) {
 	for _, m := range f.clients.memberSessions(group) {
 		if m.id != client {
 			continue
 		}
 		if m.version < askableVersion {
-			return nil, refuse(remoting.SystemError, "client %q of group %q is of version %d, which does not answer that", clip(client), clip(group), m.version)
+			return nil, refuse(remoting.SystemError, "client %q of group %q has version %d, which does not support this request", clip(client), clip(group), m.version)
 		}
 		return askFor(ctx, &m, request, consumerWait)
 	}
 	return nil, refuse(remoting.SystemError, "group %q has no member %q online", clip(group), clip(client))
 }
 
-// ask sends a client a request and returns the body of its answer.
+// callMember sends a request to a client and returns the response body.
 func ask(ctx context.Context, m *memberSession, request *remoting.Command) ([]byte, error) {
 	return askFor(ctx, m, request, clientWait)
 }
@@ -128,23 +129,24 @@ func askFor(ctx context.Context, m *memberSession, request *remoting.Command, pa
 	answer, err := m.session.Call(ctx, request)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, refuse(remoting.ConsumeMessageTimeout, "client %q did not answer within %v", m.id, patience)
+		return nil, refuse(remoting.ConsumeMessageTimeout, "client %q did not respond within %v", m.id, patience)
 	case err != nil:
-		return nil, refuse(remoting.SystemError, "client %q could not be asked: %v", m.id, err)
+		return nil, refuse(remoting.SystemError, "request to client %q failed: %v", m.id, err)
 	case answer.Code != int32(remoting.Success):
 		return nil, refuse(remoting.ResponseCode(answer.Code), "client %q: %s", m.id, answer.Remark)
 	}
 	return answer.Body, nil
 }
 
-// subscriptionWait bounds the wait for a client that is asked for its subscriptions, while it pulls.
+// subscriptionWait is the timeout for fetching a client's subscriptions during its pull.
 const subscriptionWait = time.Second
 
-// askSubscriptions asks a member of a group what it wants, because it goes by a newer version than its heartbeats have brought. It reports
-// whether the member has answered.
+// fetchSubscriptions queries a group member for its subscriptions when it pulls with a newer subscription version than
+// its heartbeats have reported. It reports whether the member responded.
 //
-// Java clients leave out the heartbeat with the new version if another one is under way at that moment (class MQClientInstance,
-// sendHeartbeatToAllBrokerWithLock), as happens a second after their start. Upstream refuses their pulls until the next one, half a minute later.
+// Java clients skip the heartbeat with the new version if another heartbeat is in progress (class MQClientInstance,
+// sendHeartbeatToAllBrokerWithLock), which happens a second after startup. Apache RocketMQ rejects their pulls until
+// the next heartbeat, 30 seconds later.
 func (f *Front) askSubscriptions(ctx context.Context, s Session, group string) bool {
 	m, ok := f.clients.memberSession(s, group)
 	if !ok || m.version < askableVersion {
@@ -169,7 +171,7 @@ func (f *Front) askSubscriptions(ctx context.Context, s Session, group string) b
 		return nil, nil
 	})
 	if err != nil {
-		f.log.Debug("a client did not say what it is subscribed to", "client", m.id, "group", group, "err", err)
+		f.log.Debug("failed to fetch client subscriptions", "client", m.id, "group", group, "err", err)
 	}
 	return err == nil
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// changing are the requests by which administrators change something. The log tells who made them, once they were allowed.
+// auditedRequests are the administrative requests that modify state. Once authorized, they are logged with their
+// principal.
 var changing = map[remoting.RequestCode]bool{
 	remoting.UpdateAndCreateTopic: true, remoting.UpdateAndCreateTopicList: true, remoting.DeleteTopicInBroker: true,
 	remoting.UpdateAndCreateSubscriptionGroup: true, remoting.UpdateAndCreateSubscriptionGroupList: true, remoting.DeleteSubscriptionGroup: true,
@@ -24,17 +25,17 @@ var changing = map[remoting.RequestCode]bool{
 	remoting.DeliverDelayed: true, remoting.TrimQueue: true, remoting.OfferBackup: true, remoting.SetMessageRequestMode: true,
 }
 
-// maxNamed is how many names a line has.
+// maxAuditNames limits the resource names in one audit log entry.
 const maxNamed = 5
 
-// note writes a change into the log.
+// audit writes the audit log entry for a modifying request.
 func (r *request) note() {
 	if !changing[remoting.RequestCode(r.Code)] || !r.front.permissionsOn() {
 		return
 	}
 	needed := r.needs()
 	if len(needed) == 0 {
-		return // it is malformed
+		return // malformed request
 	}
 	var about []string
 	for _, field := range []string{"topic", "group", "groupName", "destGroup", "username", "subject", "accessKey", "resource", "brokerName"} {
@@ -42,7 +43,7 @@ func (r *request) note() {
 			about = append(about, name)
 		}
 	}
-	for _, n := range needed { // some requests have their names in the body
+	for _, n := range needed { // some requests carry the resource names in the body
 		if n.resource != image.ClusterResource && len(about) < maxNamed && !slices.Contains(about, n.name) {
 			about = append(about, n.name)
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// BenchmarkSend measures 64 clients that each send 1 KB and wait, over sockets. On disk every answer is fsynced.
+// BenchmarkSend measures 64 clients that each send 1 KB synchronously over sockets. On disk, every send is fsynced
+// before its response.
 func BenchmarkSend(b *testing.B) {
 	for _, where := range []string{"memory", "disk"} {
 		for name, encoding := range encodings {
@@ -47,8 +48,8 @@ func BenchmarkSend(b *testing.B) {
 	}
 }
 
-// BenchmarkSendByOneConnection measures 64 senders that share a connection, as the threads of one producer do. Every answer is
-// fsynced.
+// BenchmarkSendByOneConnection measures 64 senders that share a connection, as the threads of one producer do. Every
+// send is fsynced before its response.
 func BenchmarkSendByOneConnection(b *testing.B) {
 	b.Chdir(b.TempDir())
 	n := openNode(b, vfs.Disk{}, nil)
@@ -73,8 +74,8 @@ func BenchmarkSendByOneConnection(b *testing.B) {
 	}
 }
 
-// BenchmarkPull measures one consumer that reads a queue of 1 KB messages, 32 at a time, which were sent one by one, or in batches
-// as Kafka's producers write them.
+// BenchmarkPull measures one consumer that reads a queue of 1 KB messages, 32 at a time. The messages were sent
+// individually, or in batches as Kafka producers write them.
 func BenchmarkPull(b *testing.B) {
 	for _, batch := range []int{1, 64, 2048} {
 		b.Run(fmt.Sprint("batches of ", batch), func(b *testing.B) { benchmarkPull(b, batch) })

@@ -12,10 +12,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// What tools ask of a broker as a whole (class AdminBrokerProcessor).
+// Broker-wide admin requests (class AdminBrokerProcessor).
 
-// clean serves CLEAN_EXPIRED_CONSUMEQUEUE, CLEAN_UNUSED_TOPIC and DELETE_EXPIRED_COMMITLOG: it frees the space of what need not be kept any more.
-// A broker also does so by itself.
+// clean serves CLEAN_EXPIRED_CONSUMEQUEUE, CLEAN_UNUSED_TOPIC and DELETE_EXPIRED_COMMITLOG by running retention
+// immediately. Retention also runs automatically.
 func clean(ctx context.Context, r *request) *remoting.Command {
 	_, store, err := r.front.led(r.front.cluster.Image(), r.via(), "")
 	if err != nil {
@@ -24,7 +24,7 @@ func clean(ctx context.Context, r *request) *remoting.Command {
 	return r.done(store.Retain(ctx))
 }
 
-// delayOffsets serves GET_ALL_DELAY_OFFSET: a delay level has no queue of its own.
+// delayOffsets serves GET_ALL_DELAY_OFFSET. The table is empty, because delay levels have no queues of their own.
 func delayOffsets(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(remoting.DelayOffsets{Offsets: map[int32]int64{}}), nil)
 }
@@ -38,7 +38,7 @@ func timerCheckPoint(r *request) *remoting.Command {
 	return r.body(remoting.AppendTimerCheckPoint(nil, store.DeliveredUntil()), nil)
 }
 
-// timerMetrics serves GET_TIMER_METRICS: how many delayed messages wait in each topic of a broker.
+// timerMetrics serves GET_TIMER_METRICS: the number of pending delayed messages in each topic of a broker.
 func timerMetrics(r *request) *remoting.Command {
 	img := r.front.cluster.Image()
 	_, store, err := r.front.led(img, r.via(), "")
@@ -58,7 +58,7 @@ func timerMetrics(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(m), nil)
 }
 
-// eachDelayed visits the queues of a shard in which messages wait for their time.
+// eachDelayed visits the queues of a shard that have pending delayed messages.
 func eachDelayed(store *rocketcore.Store, visit func(topic image.UUID, waiting int64)) {
 	store.EachSize(func(q rocketcore.Size) {
 		if q.Delayed > 0 {
@@ -67,8 +67,8 @@ func eachDelayed(store *rocketcore.Store, visit func(topic image.UUID, waiting i
 	})
 }
 
-// followers serves GET_BROKER_HA_STATUS: how far the other replicas of a broker are (class HARuntimeInfo). Positions are those of the log's
-// entries.
+// followers serves GET_BROKER_HA_STATUS: the replication progress of a broker's followers (class HARuntimeInfo).
+// Positions refer to log entries.
 func followers(r *request) *remoting.Command {
 	shard, store, err := r.front.led(r.front.cluster.Image(), r.via(), "")
 	if err != nil {
@@ -91,17 +91,17 @@ func followers(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(info), nil)
 }
 
-// noUnits serves GET_UNIT_TOPIC_LIST and its relatives: topics have no unit flags.
+// noUnits serves GET_UNIT_TOPIC_LIST and related requests with an empty list, because topics have no unit flags.
 func noUnits(r *request) *remoting.Command {
 	return r.body(remoting.EncodeTopicList(nil, ""), nil)
 }
 
-// giveUpPort serves DUOLOG_GIVE_UP_PORT for clients on this machine: the node closes the port at which the request came, if that is for old clients
-// alone.
+// releasePort serves DUOLOG_GIVE_UP_PORT for local clients. The node closes the port on which the request arrived, if
+// that port exists only for old clients.
 func giveUpPort(ctx context.Context, r *request) *remoting.Command {
 	local := r.conn.Local()
 	if r.conn.Remote().Addr().Unmap() != local.Addr().Unmap() || !r.front.giveUp(ctx, int(local.Port())) {
-		return r.Answer(remoting.NoPermission, "this port is not given up")
+		return r.Answer(remoting.NoPermission, "this port cannot be released")
 	}
 	return r.ok()
 }

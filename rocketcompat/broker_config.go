@@ -17,8 +17,9 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// brokerConfig serves GET_BROKER_CONFIG: a broker's settings as lines of a properties file. It shows what RocketMQ's tools look for, and all settings
-// that setNodeConfig takes, but only those that have an effect. One line is our own: where the node speaks Kafka's protocol.
+// brokerConfig serves GET_BROKER_CONFIG: a broker's settings in properties format. It includes the settings that
+// RocketMQ's tools expect and all that setNodeConfig accepts, but only those that have an effect. The node's Kafka
+// address is added as a duolog extension.
 func brokerConfig(r *request) *remoting.Command {
 	f, img, via := r.front, r.front.cluster.Image(), r.via()
 	s, err := f.shard(img, via, "")
@@ -49,7 +50,7 @@ func brokerConfig(r *request) *remoting.Command {
 	}
 	if f.settings != nil {
 		all := f.settings.BrokerSettings()
-		maps.Copy(all, settings) // the addresses at which the client reaches it, not those that are configured
+		maps.Copy(all, settings) // prefer the addresses that the client can reach to the configured ones
 		settings = all
 	}
 	answer := r.body([]byte(propertyLines(settings)), nil)
@@ -68,7 +69,8 @@ func nodeConfig(r *request) *remoting.Command {
 	return r.body([]byte(propertyLines(settings)), nil)
 }
 
-// setNodeConfig serves UPDATE_BROKER_CONFIG and UPDATE_NAMESRV_CONFIG. It changes all settings of this running node that the body names, or none.
+// setNodeConfig serves UPDATE_BROKER_CONFIG and UPDATE_NAMESRV_CONFIG. It applies the settings in the body to this
+// running node, atomically.
 func setNodeConfig(ctx context.Context, r *request) *remoting.Command {
 	ops, err := r.settings()
 	if err != nil {
@@ -77,7 +79,8 @@ func setNodeConfig(ctx context.Context, r *request) *remoting.Command {
 	return r.done(r.front.alterSettings(ctx, r.front.cluster.NodeID(), ops...))
 }
 
-// setClusterConfig serves UPDATE_CONTROLLER_CONFIG. Any node may have the controller's work next, so the change is for all of them.
+// setClusterConfig serves UPDATE_CONTROLLER_CONFIG. Any node can become the controller, so the change applies to all
+// nodes.
 func setClusterConfig(ctx context.Context, r *request) *remoting.Command {
 	ops, err := r.settings()
 	if err != nil {
@@ -100,19 +103,19 @@ func setReadAhead(ctx context.Context, r *request) *remoting.Command {
 
 func (f *Front) alterSettings(ctx context.Context, on image.NodeID, ops ...controller.ConfigOp) error {
 	if f.settings == nil {
-		return refuse(remoting.NoPermission, "settings of this broker can't be changed while it runs")
+		return refuse(remoting.NoPermission, "this broker does not support dynamic configuration")
 	}
 	return f.settings.AlterSettings(ctx, on, controller.ConfigChange{Ops: ops}, false)
 }
 
-// settings reads the body as java.util.Properties does.
+// settings parses the body as java.util.Properties does.
 func (r *request) settings() (ops []controller.ConfigOp, err error) {
 	all, err := properties.Parse(text.Decode(string(r.Body)))
 	switch {
 	case err != nil:
-		return nil, refuse(remoting.InvalidParameter, "settings can't be read: %v", err)
+		return nil, refuse(remoting.InvalidParameter, "cannot parse settings: %v", err)
 	case len(all) == 0:
-		return nil, refuse(remoting.InvalidParameter, "the request names no setting")
+		return nil, refuse(remoting.InvalidParameter, "the request contains no settings")
 	}
 	for _, p := range all {
 		ops = append(ops, setConfig(p.Key, p.Value))
@@ -120,7 +123,7 @@ func (r *request) settings() (ops []controller.ConfigOp, err error) {
 	return ops, nil
 }
 
-// propertyLines writes lines that java.util.Properties reads.
+// propertyLines formats settings for java.util.Properties.
 func propertyLines(settings map[string]string) string {
 	var b strings.Builder
 	escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
@@ -130,7 +133,7 @@ func propertyLines(settings map[string]string) string {
 	return b.String()
 }
 
-// levelText writes a delay as messageDelayLevel has it.
+// levelText formats a delay in the syntax of messageDelayLevel.
 func levelText(d time.Duration) string {
 	for _, u := range []struct {
 		unit time.Duration

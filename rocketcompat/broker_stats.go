@@ -6,8 +6,9 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// brokerStats serves VIEW_BROKER_STATS_DATA: what came or went in the last minute, hour and day (class BrokerStatsManager). It follows the ends of
-// queues and the committed offsets of groups, so Kafka clients count, and what a group reads twice counts once.
+// brokerStats serves VIEW_BROKER_STATS_DATA: the traffic of the last minute, hour and day (class BrokerStatsManager).
+// It is derived from queue end offsets and committed offsets, so it includes Kafka clients, and a message that a group
+// reads twice counts once.
 func brokerStats(r *request) *remoting.Command {
 	fields := r.Reader()
 	name, key := fields.String("statsName"), fields.String("statsKey")
@@ -38,18 +39,18 @@ func brokerStats(r *request) *remoting.Command {
 		topic, k.group, _ = strings.Cut(key, "@")
 		k.event = groupSentBack
 	default:
-		return r.failure(refuse(remoting.SystemError, "the stats %q are not counted here; TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, GROUP_GET_SIZE, SNDBCK_PUT_NUMS, BROKER_PUT_NUMS and BROKER_GET_NUMS are", clip(name)))
+		return r.failure(refuse(remoting.SystemError, "unsupported stats name %q; supported: TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, GROUP_GET_SIZE, SNDBCK_PUT_NUMS, BROKER_PUT_NUMS and BROKER_GET_NUMS", clip(name)))
 	}
 	if topic != "" {
 		t, err := f.topic(img, topic)
 		if err != nil {
-			return r.failure(refuse(remoting.SystemError, "the stats %s of %q don't exist: there is no such topic", name, clip(key)))
+			return r.failure(refuse(remoting.SystemError, "no %s stats for %q: the topic does not exist", name, clip(key)))
 		}
 		k.topic = t.ID
 	}
 	spans, ok := f.traffic.spans(k)
 	if !ok {
-		return r.failure(refuse(remoting.SystemError, "the stats %s of %q don't exist: nothing came in the last day", name, clip(key)))
+		return r.failure(refuse(remoting.SystemError, "no %s stats for %q: no traffic in the last day", name, clip(key)))
 	}
 	item := func(over rate) remoting.StatsItem {
 		sum := over.messages

@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// The exporter asks for each group how many bytes it got, and how many messages it sent back.
+// rocketmq-exporter queries each group's consumed bytes and sent-back messages.
 func TestStatsOfGroups(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -18,7 +18,7 @@ func TestStatsOfGroups(t *testing.T) {
 		wantCode(t, c.call(sendV2("T", 0, "12345", "")), remoting.Success)
 	}
 	first := messages(t, c.call(pullRequest("T", 0, 0)))[0]
-	for range 2 { // the same failure counts once
+	for range 2 { // a duplicate failure counts once
 		wantCode(t, c.call(remoting.NewRequest(remoting.ConsumerSendMessageBack).IntField("offset", first.PhysicalOffset).Field("group", "cg").
 			Field("delayLevel", "0")), remoting.Success)
 	}

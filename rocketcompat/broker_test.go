@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// TestBrokerCodes asks what tools ask of a broker as a whole, and looks at what they read of the answers.
+// TestBrokerCodes sends the broker-wide admin requests and checks the response fields that tools read.
 func TestBrokerCodes(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -29,13 +29,13 @@ func TestBrokerCodes(t *testing.T) {
 		for i := 0; i < len(fields); i += 2 {
 			r.Field(fields[i], fields[i+1])
 		}
-		answer := c.call(r)
-		wantCode(t, answer, remoting.Success)
-		return withoutRates(answer.Body)
+		response := c.call(r)
+		wantCode(t, response, remoting.Success)
+		return withoutRates(response.Body)
 	}
 	for _, tt := range []struct {
-		answer string
-		parts  []string
+		response string
+		parts    []string
 	}{
 		{ask(remoting.GetBrokerConfig), []string{"brokerName=broker-a\n", "messageDelayLevel=1s 5s 10s 30s 1m 2m", "20m 30m 1h 2h\n", "transactionCheckMax=15\n"}},
 		{ask(remoting.GetNameServerConfig), []string{"orderMessageEnable=true\n"}},
@@ -53,8 +53,8 @@ func TestBrokerCodes(t *testing.T) {
 		{ask(remoting.CleanExpiredConsumeQueue) + ask(remoting.CleanUnusedTopic) + ask(remoting.DeleteExpiredCommitLog), nil},
 	} {
 		for _, part := range tt.parts {
-			if !strings.Contains(tt.answer, part) {
-				t.Errorf("%q is not in %s", part, tt.answer)
+			if !strings.Contains(tt.response, part) {
+				t.Errorf("%q is not in %s", part, tt.response)
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func TestBrokerCodes(t *testing.T) {
 	}
 	var info remoting.KVTable
 	must.OK(t, json.Unmarshal([]byte(ask(remoting.GetBrokerRuntimeInfo)), &info))
-	for _, name := range []string{ // which mqadmin and the dashboard read
+	for _, name := range []string{ // keys that mqadmin and the dashboard read
 		"brokerVersionDesc", "putTps", "getTransferredTps", "getTransferedTps", "getTotalTps", "msgPutTotalTodayNow", "msgPutTotalTodayMorning",
 		"msgPutTotalYesterdayMorning", "msgGetTotalTodayNow", "msgGetTotalTodayMorning", "msgGetTotalYesterdayMorning",
 		"sendThreadPoolQueueSize", "pullThreadPoolQueueSize", "sendThreadPoolQueueHeadWaitTimeMills", "pullThreadPoolQueueHeadWaitTimeMills",
@@ -80,22 +80,22 @@ func TestBrokerCodes(t *testing.T) {
 		code    remoting.ResponseCode
 		remark  string
 	}{
-		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "TOPIC_PUT_NUMS").Field("statsKey", "none"), remoting.SystemError, "no such topic"},
-		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "DLQ_PUT_NUMS").Field("statsKey", "T"), remoting.SystemError, "not counted"},
-		{remoting.NewRequest(remoting.UpdateNameServerConfig), remoting.InvalidParameter, "names no setting"},
-		{remoting.NewRequest(remoting.WhoConsumeTheMessage), remoting.RequestCodeNotSupported, "no broker of Apache RocketMQ"},
-		{remoting.NewRequest(remoting.PeekMessage), remoting.RequestCodeNotSupported, "pull them"},
+		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "TOPIC_PUT_NUMS").Field("statsKey", "none"), remoting.SystemError, "the topic does not exist"},
+		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "DLQ_PUT_NUMS").Field("statsKey", "T"), remoting.SystemError, "unsupported stats name"},
+		{remoting.NewRequest(remoting.UpdateNameServerConfig), remoting.InvalidParameter, "contains no settings"},
+		{remoting.NewRequest(remoting.WhoConsumeTheMessage), remoting.RequestCodeNotSupported, "Apache RocketMQ brokers do not serve it"},
+		{remoting.NewRequest(remoting.PeekMessage), remoting.RequestCodeNotSupported, "pull the messages"},
 		{remoting.NewRequest(remoting.ResumeCheckHalfMessage).Field("msgId", "x"), remoting.InvalidParameter, "x"},
 	} {
-		answer := c.call(tt.request)
-		if wantCode(t, answer, tt.code); !strings.Contains(answer.Remark, tt.remark) {
-			t.Errorf("%q is not in %q", tt.remark, answer.Remark)
+		response := c.call(tt.request)
+		if wantCode(t, response, tt.code); !strings.Contains(response.Remark, tt.remark) {
+			t.Errorf("%q is not in %q", tt.remark, response.Remark)
 		}
 	}
 }
 
-// readAsExporter reads what apache/rocketmq-exporter reads (class BrokerRuntimeStats), and as it does: it asks for no default, and one
-// value that it can't parse costs it all numbers of the broker.
+// readAsExporter parses the table as apache/rocketmq-exporter does (class BrokerRuntimeStats). The exporter has no
+// defaults, and one unparsable value makes it drop all metrics of the broker.
 func readAsExporter(t *testing.T, table map[string]string) {
 	t.Helper()
 	for _, name := range strings.Fields(`msgPutTotalTodayNow sendThreadPoolQueueHeadWaitTimeMills queryThreadPoolQueueHeadWaitTimeMills msgGetTotalTodayNow

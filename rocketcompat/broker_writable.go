@@ -8,7 +8,8 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// closeBroker serves WIPE_WRITE_PERM_OF_BROKER: routes lead no producers to the broker any more. What is sent to it nevertheless is stored.
+// closeBroker serves WIPE_WRITE_PERM_OF_BROKER: routes stop directing producers to the broker. Messages that are still
+// sent to it are stored.
 func closeBroker(ctx context.Context, r *request) *remoting.Command {
 	return setWritable(ctx, r, false, "wipeTopicCount")
 }
@@ -18,7 +19,7 @@ func openBroker(ctx context.Context, r *request) *remoting.Command {
 	return setWritable(ctx, r, true, "addTopicCount")
 }
 
-// setWritable answers with the number of topics on the broker, in the field count.
+// setWritable responds with the number of topics on the broker, in the field named by count.
 func setWritable(ctx context.Context, r *request, writable bool, count string) *remoting.Command {
 	fields := r.Reader()
 	broker := fields.String("brokerName")
@@ -28,7 +29,7 @@ func setWritable(ctx context.Context, r *request, writable bool, count string) *
 	img := r.front.cluster.Image()
 	s, ok := img.ShardByName(broker)
 	if !ok {
-		return r.failure(refuse(remoting.SystemError, "there is no broker %q", clip(broker)))
+		return r.failure(refuse(remoting.SystemError, "broker %q does not exist", clip(broker)))
 	}
 	store, err := r.front.coordinator(kvSlot)
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// warnOfClash names members of a group that want different things. Each gets what it wants of the queues that it has, so
-// the group as a whole misses messages, and nobody is told: the clients share queues as if all wanted the same. Called
-// under mu, when m has said what it wants and that is new.
+// warnOnConflict logs members of a group that have different subscriptions. Clients divide the queues as if all
+// subscriptions were equal, and each member filters its queues by its own, so the group silently misses messages. It is
+// called with mu held, when m's subscriptions change.
 func (c *clients) warnOfClash(group string, m *member, members map[Session]*member) {
 	if m.model == remoting.Broadcasting {
 		return
@@ -20,45 +20,46 @@ func (c *clients) warnOfClash(group string, m *member, members map[Session]*memb
 		}
 		if what := clash(retryTopic(group), m, other); what != "" {
 			c.counters.clashes.Inc()
-			c.log.Warn("members of a group want different messages: some are read by nobody",
-				"group", group, "clash", what, "first", other.sessionOf.Remote(), "second", m.sessionOf.Remote())
+			c.log.Warn("inconsistent subscriptions in group; some messages will not be consumed",
+				"group", group, "conflict", what, "first", other.sessionOf.Remote(), "second", m.sessionOf.Remote())
 			return
 		}
 	}
 }
 
-// warnOfWrong names subscriptions that can't be parsed. Java's clients ask before they start; others go on and get an error for each pull.
+// warnOnInvalidSubscription logs subscriptions that cannot be parsed. Java clients validate them before starting; other
+// clients start anyway and get an error on every pull.
 func (c *clients) warnOfWrong(group string, m *member) {
 	for topic, w := range m.wants {
 		if w.err != nil {
-			c.log.Warn("a consumer gets no messages: its subscription is wrong", "group", group, "topic", clip(topic), "client_id", m.id, "reason", w.err)
+			c.log.Warn("invalid subscription; consumer will receive no messages", "group", group, "topic", clip(topic), "client_id", m.id, "reason", w.err)
 		}
 	}
 }
 
-// isAlso says whether another connection is the same client's: it has one to each listener of each node, and tells them one after the other
-// what is new.
+// isSameClient reports whether another connection belongs to the same client. A client has one connection to each
+// listener of each node, and sends changes to them one at a time.
 func (cl *client) isAlso(other *client) bool {
 	return cl.id == other.id && (cl.remote != other.remote || cl.sessionOf.ListenerName() != other.sessionOf.ListenerName())
 }
 
-// clash says in what two members' subscriptions differ, "" if in nothing. To the group's retry topic only those subscribe that have their
-// failures come again, and they get those of all.
+// describeConflict describes how two members' subscriptions differ, or returns "". The group's retry topic is ignored:
+// only members that use retries subscribe to it, and they receive the retries of all members.
 func clash(retries string, a, b *member) string {
 	for topic, w := range a.wants {
 		if topic != retries && !w.same(b.wants[topic]) {
-			return fmt.Sprintf("of topic %q, %q wants %s and %q wants %s", clip(topic), a.id, w.says(), b.id, b.wants[topic].says())
+			return fmt.Sprintf("topic %q: %q subscribes to %s, but %q subscribes to %s", clip(topic), a.id, w.says(), b.id, b.wants[topic].says())
 		}
 	}
 	for topic, w := range b.wants {
 		if topic != retries && a.wants[topic] == nil {
-			return fmt.Sprintf("of topic %q, %q wants nothing and %q wants %s", clip(topic), a.id, b.id, w.says())
+			return fmt.Sprintf("topic %q: %q subscribes to nothing, but %q subscribes to %s", clip(topic), a.id, b.id, w.says())
 		}
 	}
 	return ""
 }
 
-// same says whether two wishes come to the same; other may be nil.
+// same reports whether two subscriptions are equivalent. other may be nil.
 func (w *wish) same(other *wish) bool {
 	switch {
 	case other == nil:

@@ -14,19 +14,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// clientLists are the clients that are connected to this node, listed for the coordinators of their groups.
+// clientLists publishes the clients connected to this node to the coordinators of their groups.
 type clientLists struct {
 	node    image.NodeID
-	shardOf func(group string) image.ShardID // that coordinates it
+	shardOf func(group string) image.ShardID // returns the group's coordinator shard
 
 	mu     sync.Mutex
-	shards map[image.ShardID]*group.Clients // guarded by mu; those in groups that the shard coordinates; by allShards those in any
+	shards map[image.ShardID]*group.Clients // guarded by mu; clients by coordinator shard; allShards lists the clients of all groups
 }
 
-// allShards has a list only while there are nodes that ask no coordinator; see old_nodes.go.
+// allShards has a list only while the cluster has older nodes that do not query coordinators; see legacy_nodes.go.
 const allShards image.ShardID = -2
 
-// clientState is a client as its node describes it to others. Without a heartbeat it is gone.
+// clientState is the description of a client that its node sends to other nodes. A nil Beat means that the client has
+// disconnected.
 type clientState struct {
 	Session   int64               `json:"session"`
 	Remote    netip.AddrPort      `json:"remote,omitzero"`
@@ -41,7 +42,7 @@ func newClientLists(node image.NodeID, shardOf func(group string) image.ShardID)
 	return &clientLists{node: node, shardOf: shardOf, shards: map[image.ShardID]*group.Clients{}}
 }
 
-// begin finds a shard's list, or makes one and says so.
+// begin returns a shard's list, creating it if necessary, and reports whether it was created.
 func (l *clientLists) begin(shard image.ShardID) (list *group.Clients, begun bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,13 +65,13 @@ func (l *clientLists) end(shard image.ShardID) {
 	delete(l.shards, shard)
 }
 
-// ListedClients returns what has changed since a place in the list of this node's clients that take part in groups of a shard, or nothing after a
-// while.
+// ListedClients returns the changes after a cursor in the list of this node's clients whose groups a shard coordinates.
+// It returns an empty result if nothing changes before a timeout.
 func (f *Front) ListedClients(ctx context.Context, shard image.ShardID, after group.Place) (group.Changes, error) {
 	return f.lists.of(shard).After(ctx, after)
 }
 
-// update lists a client as it is now. Called under the mu of clients, so that changes are listed in their order.
+// update publishes a client's current state. It is called with clients.mu held, so that changes are listed in order.
 func (l *clientLists) update(c *clients, cl *client) {
 	s, ok := cl.sessionOf.(*session)
 	if !ok {
@@ -89,7 +90,7 @@ func (l *clientLists) update(c *clients, cl *client) {
 	}
 	for shard := range l.shards {
 		if !shards[shard] {
-			shards[shard] = false // it may have been in groups there before
+			shards[shard] = false // the client may have left this shard's groups
 		}
 	}
 	l.mu.Unlock()
@@ -102,7 +103,7 @@ func (l *clientLists) update(c *clients, cl *client) {
 	}
 }
 
-// describe fills in what others have to know of a client's part in some groups. Called under mu.
+// describe fills in the client's membership in the selected groups, for other nodes. The caller must hold mu.
 func (c *clients) describe(cl *client, listed *group.Client, number int64, in func(group string) bool) {
 	beat := &remoting.Heartbeat{ClientID: cl.id}
 	for _, name := range slices.Sorted(maps.Keys(cl.produces)) {
@@ -124,10 +125,10 @@ func (c *clients) describe(cl *client, listed *group.Client, number int64, in fu
 	remote := cl.sessionOf.Remote()
 	listed.ID, listed.Host, listed.Listener = cl.id, remote.Addr().String(), cl.sessionOf.ListenerName()
 	state := clientState{Session: number, Remote: remote, Entrance: listed.Listener, Principal: cl.principal, Language: cl.language, Version: cl.version, Beat: beat}
-	listed.Details, _ = json.Marshal(&state) // nothing in it can fail
+	listed.Details, _ = json.Marshal(&state) // cannot fail
 }
 
-// data is what a member's heartbeat would say of its part in a group.
+// data returns the member's state in a group as heartbeat data.
 func (m *member) data(name string) remoting.ConsumerData {
 	data := remoting.ConsumerData{Group: name, Type: m.kind, Model: m.model, From: m.from}
 	for _, topic := range slices.Sorted(maps.Keys(m.wants)) {

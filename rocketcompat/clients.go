@@ -14,26 +14,28 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Session is one client's connection, as the front sees it. Sessions are told apart by identity.
+// Session is the front's view of one client connection. Sessions are compared by identity.
 type Session interface {
 	// Remote is the client's address.
 	Remote() netip.AddrPort
-	// ListenerName names the listener by which the client came in. A client has one connection to each.
+	// ListenerName returns the name of the listener that accepted the connection. A client has one connection per
+	// listener.
 	ListenerName() string
-	// ConsumersChanged tells the client that a group it takes part in has changed. It does not wait.
+	// ConsumersChanged notifies the client that one of its groups has changed. It does not block.
 	ConsumersChanged(group string)
-	// Push sends the client a one-way request; it does not wait.
+	// Push sends the client a one-way request. It does not block.
 	Push(request *remoting.Command) error
-	// Call sends the client a request and waits for its answer.
+	// Call sends the client a request and waits for the response.
 	Call(ctx context.Context, request *remoting.Command) (*remoting.Command, error)
-	// AskTransaction asks a producer what became of a transaction. It does not wait; the answer comes as EndTransaction.
+	// CheckTransaction requests the state of a transaction from a producer. It does not block; the producer responds
+	// with EndTransaction.
 	AskTransaction(q *Question) error
 }
 
-// clients knows who is connected and takes part in which groups. It is memory and nothing else: clients say it again
-// every thirty seconds, and at once after a reconnect.
+// clients is the registry of connected clients and their group memberships. It is held only in memory: clients
+// re-register every thirty seconds, and immediately after reconnecting.
 //
-// mu guards everything in it. Sessions are called without it.
+// mu guards all fields. Session methods are called without holding it.
 type clients struct {
 	log      *slog.Logger
 	now      func() time.Time
@@ -44,9 +46,9 @@ type clients struct {
 	consumers map[string]map[Session]*member // by group
 	producers map[string]map[Session]*client // by group
 	ids       map[string]map[Session]*client // by client id
-	elsewhere map[group.ClientKey]*client    // connected to other nodes
+	elsewhere map[group.ClientKey]*client    // clients connected to other nodes
 
-	// update is told of each change of a client that is connected here, under mu; nil: nobody wants to know.
+	// update, if not nil, is called with mu held on every change of a local client.
 	update func(*clients, *client)
 }
 
@@ -61,11 +63,11 @@ type client struct {
 	consumes  map[string]struct{} // groups
 	produces  map[string]struct{} // groups
 	sessionOf Session
-	remote    bool            // it is connected to another node
-	key       group.ClientKey // of a remote one
+	remote    bool            // connected to another node
+	key       group.ClientKey // set for remote clients
 }
 
-// member is a client's part in one consumer group.
+// member is a client's membership in one consumer group.
 type member struct {
 	*client
 	kind  remoting.ConsumeType
@@ -74,13 +76,13 @@ type member struct {
 	wants map[string]*wish // by topic
 }
 
-// wish is what a member wants of a topic. A wish that can't be parsed is kept with its error, which every pull that goes
-// by it gets.
+// subscription is a member's subscription to a topic. One that cannot be parsed is stored with its error, which is
+// returned to every pull that uses it.
 type wish struct {
 	data    remoting.SubscriptionData
 	filter  *filter.Filter
 	err     error
-	version int64 // the greatest that the member ever named for this topic
+	version int64 // highest version that the member has reported for this topic
 }
 
 func newClients(log *slog.Logger, now func() time.Time, counted *counters) *clients {
@@ -94,7 +96,7 @@ func newClients(log *slog.Logger, now func() time.Time, counted *counters) *clie
 	}
 }
 
-// updateAll has everything told anew that update was told of clients that are here.
+// updateAll calls update for every local client.
 func (c *clients) updateAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,24 +111,24 @@ func (c *clients) updated(cl *client) {
 	}
 }
 
-// ClientInfo is what a client says of itself, beside its groups.
+// ClientInfo is a client's identity, without its groups.
 type ClientInfo struct {
 	ID       string
 	Language string
 	Version  int32
-	// Principal is who the node has found the client to be; "" from nodes that don't say.
+	// Principal is the client's authenticated principal. It is "" from nodes that do not report it.
 	Principal string
 }
 
-// changed is a group whose members must be told, and who they are.
+// groupChange is a changed group and the members to notify.
 type changed struct {
 	group   string
 	members []Session
 }
 
-// heartbeat takes in what a client says. It returns the groups that changed by it, and whether the client should send its
-// subscriptions again: it left them out, and they are not those that it said last. Clients of the first kind of heartbeat,
-// without a fingerprint, always send them.
+// heartbeat registers a client's heartbeat. It returns the groups that changed, and whether the client must resend its
+// subscriptions because it omitted them and its fingerprint has changed. Clients that use version 1 heartbeats have no
+// fingerprint and always send their subscriptions.
 func (c *clients) heartbeat(s Session, info ClientInfo, beat *remoting.Heartbeat) (told []changed, again bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,7 +148,7 @@ func (c *clients) heartbeat(s Session, info ClientInfo, beat *remoting.Heartbeat
 	return told, cl.print == 0 || cl.print != int64(beat.Fingerprint)
 }
 
-// hear finds or makes the client of a session, and notes who it is. Called under mu.
+// register finds or creates the client of a session and records its identity. The caller must hold mu.
 func (c *clients) hear(s Session, info ClientInfo) *client {
 	cl := c.sessions[s]
 	if cl == nil {
@@ -170,9 +172,9 @@ func (c *clients) addProducer(cl *client, group string) {
 	cl.produces[group] = struct{}{}
 }
 
-// addConsumer reports whether others have to share anew: the member is new, or the topics it wants have changed. As
-// upstream, another expression for the same topic is no reason (ConsumerGroupInfo.updateSubscription). Without
-// subscriptions the member wants what it wanted.
+// addConsumer reports whether the group must rebalance, because the member is new or its set of topics has changed. As
+// in Apache RocketMQ, a new expression for the same topic does not trigger a rebalance
+// (ConsumerGroupInfo.updateSubscription). If subscriptions are omitted, the member keeps its previous ones.
 func (c *clients) addConsumer(cl *client, data *remoting.ConsumerData, withoutSubscriptions bool) bool {
 	members := c.consumers[data.Group]
 	if members == nil {
@@ -199,21 +201,21 @@ func (c *clients) addConsumer(cl *client, data *remoting.ConsumerData, withoutSu
 	return (!known || topics) && m.model != remoting.Broadcasting && !m.repeats(members)
 }
 
-// warnOfTwin names clients that call themselves the same: they will both take the same share of the queues, and another
-// share is read by nobody. One that comes in by several listeners is one client.
+// warnOnDuplicateID logs members with the same client id: both are assigned the same queues, and other queues are left
+// unconsumed. A client that connects through several listeners counts as one.
 func (c *clients) warnOfTwin(cl *client, group string, members map[Session]*member) {
 	for s, other := range members {
 		if other.id == cl.id && !cl.remote && !cl.isAlso(other.client) {
 			c.counters.twins.Inc()
-			c.log.Warn("two members of a group have the same client id: both will read the same share of the queues, and nobody another",
+			c.log.Warn("duplicate client id in group; both members will consume the same queues and others will not be consumed",
 				"group", group, "client_id", cl.id, "first", s.Remote(), "second", cl.sessionOf.Remote())
 			return
 		}
 	}
 }
 
-// subscribe takes over the topics that a member wants now and reports whether it is another set of topics, and whether it
-// wants otherwise of one of them.
+// subscribe replaces the member's subscriptions. It reports whether the set of topics changed and whether any
+// expression changed.
 func (m *member) subscribe(subscriptions []remoting.SubscriptionData) (topics, expressions bool) {
 	wants := make(map[string]*wish, len(subscriptions))
 	for _, data := range subscriptions {
@@ -236,8 +238,8 @@ func (m *member) subscribe(subscriptions []remoting.SubscriptionData) (topics, e
 	return topics, expressions
 }
 
-// resubscribe takes over what a member wants, as its heartbeat would have said it, and returns the group if others have to share anew. What
-// is older than the heartbeats is not taken over: one of them has overtaken the member's answer.
+// resubscribe applies a member's subscriptions as a heartbeat would, and returns the group if it must rebalance.
+// Subscriptions older than the last heartbeat's are ignored: that heartbeat overtook the member's response.
 func (c *clients) resubscribe(s Session, group string, subscriptions []remoting.SubscriptionData) []changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -258,7 +260,7 @@ func (c *clients) resubscribe(s Session, group string, subscriptions []remoting.
 	return []changed{c.changed(group)}
 }
 
-// changed lists the members of a group that share its queues. Called under mu.
+// changed lists the members of a group that take part in rebalancing. The caller must hold mu.
 func (c *clients) changed(group string) changed {
 	told := changed{group: group}
 	for s, m := range c.consumers[group] {
@@ -269,14 +271,14 @@ func (c *clients) changed(group string) changed {
 	return told
 }
 
-// all are the members of a group, as if it had changed.
+// all returns the members that would be notified if the group changed.
 func (c *clients) all(group string) changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changed(group)
 }
 
-// leave takes a client out of one consumer group, one producer group, or both; empty names mean none.
+// leave removes a client from a consumer group, a producer group, or both. Empty names are ignored.
 func (c *clients) leave(s Session, producers, consumers string) []changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -294,7 +296,7 @@ func (c *clients) leave(s Session, producers, consumers string) []changed {
 	return told
 }
 
-// gone forgets a session.
+// removeSession removes the client of a closed session.
 func (c *clients) gone(s Session) []changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -305,7 +307,7 @@ func (c *clients) gone(s Session) []changed {
 	return c.forget(cl)
 }
 
-// forget takes a client out of everything. Called under mu.
+// forget removes a client from all groups and indexes. The caller must hold mu.
 func (c *clients) forget(cl *client) []changed {
 	delete(c.sessions, cl.sessionOf)
 	delete(c.elsewhere, cl.key)
@@ -321,7 +323,7 @@ func (c *clients) forget(cl *client) []changed {
 	return told
 }
 
-// producersOf lists the connections of the wanted members of a producer group, in the order of their addresses.
+// producersOf lists the sessions of the selected members of a producer group, sorted by address.
 func (c *clients) producersOf(group string, wanted func(*client) bool) []Session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -361,8 +363,8 @@ func (c *clients) dropConsumer(cl *client, group string) []changed {
 	return []changed{c.changed(group)}
 }
 
-// expire forgets clients that were silent for too long and returns the groups that changed by it. Those of other nodes expire there; remote says that
-// some of these don't tell.
+// expire removes clients whose heartbeats have timed out and returns the groups that changed. Remote clients are
+// expired by their own node; if remote is set, they are expired here too, because some nodes do not report expiry.
 func (c *clients) expire(after time.Duration, remote bool) []changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -370,7 +372,7 @@ func (c *clients) expire(after time.Duration, remote bool) []changed {
 	for s, cl := range c.sessions {
 		if c.now().Sub(cl.heard) > after && (remote || !cl.remote) {
 			if !cl.remote {
-				c.log.Warn("a client sent no heartbeat for too long", "client", s.Remote(), "limit", after)
+				c.log.Warn("client heartbeat timed out", "client", s.Remote(), "limit", after)
 			}
 			told = append(told, c.forget(cl)...)
 		}
@@ -378,7 +380,7 @@ func (c *clients) expire(after time.Duration, remote bool) []changed {
 	return told
 }
 
-// lives reports whether a client that has sent a heartbeat is still connected.
+// isConnected reports whether a client that has sent a heartbeat is still connected.
 func (c *clients) lives(s Session) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -386,7 +388,7 @@ func (c *clients) lives(s Session) bool {
 	return known
 }
 
-// tell notifies the members of groups that changed.
+// notifyMembers notifies the members of groups that changed.
 func tell(told []changed) {
 	for _, t := range told {
 		for _, s := range t.members {
@@ -395,9 +397,9 @@ func tell(told []changed) {
 	}
 }
 
-// memberIDs lists the client ids of a group's members, sorted and without doubles. If the group has none, and the asking
-// client is known by another group, its own id is returned: rocketmq-client-go takes any failure for an empty list and
-// lets go of all queues.
+// memberIDs returns the sorted, unique client ids of a group's members. If the group is empty and the caller is
+// registered in another group, it returns the caller's id: rocketmq-client-go treats any error as an empty list and
+// releases all its queues.
 func (c *clients) memberIDs(s Session, group string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -411,20 +413,20 @@ func (c *clients) memberIDs(s Session, group string) []string {
 	return slices.Sorted(maps.Keys(seen))
 }
 
-// subscription is what the member that pulls wants of a topic; if the session is no member, what the member does that
-// spoke last. version is the one that the client goes by, 0 if it does not say.
+// subscription returns the filter of the pulling member for a topic or, if the session is not a member, that of the
+// member with the latest heartbeat. version is the client's subscription version, or 0 if unspecified.
 //
-// Versions are ms in Java and ns in rocketmq-client-go, so they are only held against those of the same member: an older
-// one is fine, since a heartbeat may overtake a pull; a newer one means that its heartbeat has not come yet.
+// Versions are ms in Java and ns in rocketmq-client-go, so they are compared only within one member. An older version
+// is accepted, because a heartbeat can overtake a pull. A newer version means that the heartbeat has not arrived yet.
 func (c *clients) subscription(s Session, group, topic string, version int64) (*filter.Filter, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	members := c.consumers[group]
 	if len(members) == 0 {
-		return nil, refuse(remoting.SubscriptionNotExist, "group %q has no members: no heartbeat has named its subscription yet", group)
+		return nil, refuse(remoting.SubscriptionNotExist, "group %q has no members: no heartbeat has registered its subscription yet", group)
 	}
 	m, ok := members[s]
-	if !ok || len(m.wants) == 0 { // its connection is new, and its subscriptions have not come by it yet
+	if !ok || len(m.wants) == 0 { // a new connection that has not sent its subscriptions yet
 		m = latest(members)
 	}
 	w, ok := m.wants[topic]
@@ -432,13 +434,12 @@ func (c *clients) subscription(s Session, group, topic string, version int64) (*
 	case !ok:
 		return nil, refuse(remoting.SubscriptionNotExist, "client %q of group %q is not subscribed to topic %q", m.id, group, clip(topic))
 	case version > w.version:
-		return nil, refuse(remoting.SubscriptionNotLatest, "client %q of group %q goes by version %d of its subscription to %q, "+
-			"the latest that a heartbeat brought is %d", m.id, group, version, clip(topic), w.version)
+		return nil, refuse(remoting.SubscriptionNotLatest, "client %q of group %q uses version %d of its subscription to %q, but the latest registered version is %d", m.id, group, version, clip(topic), w.version)
 	}
 	return w.filter, w.err
 }
 
-// wanted is what a member has said that it wants of a topic, if that is no older than the version by which it goes.
+// subscriptionData returns a member's registered subscription to a topic, unless it is older than version.
 func (c *clients) wanted(s Session, group, topic string, version int64) (remoting.SubscriptionData, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -449,7 +450,7 @@ func (c *clients) wanted(s Session, group, topic string, version int64) (remotin
 	return m.wants[topic].data, true
 }
 
-// latest is the member that spoke last, of those whose subscriptions are known if there are any.
+// latest returns the member with the most recent heartbeat, preferring members whose subscriptions are known.
 func latest(members map[Session]*member) *member {
 	var last *member
 	for _, m := range members {

@@ -21,7 +21,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// fakeSession remembers what it was told.
+// fakeSession counts its notifications.
 type fakeSession struct {
 	name     string
 	entrance string
@@ -37,7 +37,7 @@ func (s *fakeSession) Call(context.Context, *remoting.Command) (*remoting.Comman
 func (s *fakeSession) ConsumersChanged(string)        { s.told.Add(1) }
 func (s *fakeSession) AskTransaction(*Question) error { return nil }
 
-// takeTold returns how often the session was told, and forgets it.
+// takeNotified returns and resets the notification count.
 func (s *fakeSession) takeTold() int { return int(s.told.Swap(0)) }
 
 func beat(id, group string, model remoting.MessageModel, topics ...string) *remoting.Heartbeat {
@@ -67,7 +67,7 @@ func wantTold(t *testing.T, when string, want map[*fakeSession]int) {
 	}
 }
 
-// Who joins, who leaves and who changes topics makes the members share anew; who only lives does not.
+// A member that joins, leaves or changes topics triggers a rebalance. An unchanged heartbeat does not.
 func TestMembersAreToldOfChanges(t *testing.T) {
 	c, _ := testClients()
 	a, b := &fakeSession{name: "a"}, &fakeSession{name: "b"}
@@ -98,7 +98,7 @@ func TestMembersAreToldOfChanges(t *testing.T) {
 	}
 }
 
-// Members of a broadcasting group don't share anything.
+// Members of a broadcasting group do not rebalance.
 func TestBroadcastersAreNotTold(t *testing.T) {
 	c, _ := testClients()
 	a, b := &fakeSession{name: "a"}, &fakeSession{name: "b"}
@@ -124,8 +124,8 @@ func TestSilentClientsExpire(t *testing.T) {
 	}
 }
 
-// A client that asks for a group nobody is in, itself included, is answered with itself: rocketmq-client-go would let go
-// of all its queues on an empty list.
+// A client that requests the members of an empty group gets its own id, because rocketmq-client-go would release all
+// its queues on an empty list.
 func TestMemberListFallsBackToTheAsker(t *testing.T) {
 	c, _ := testClients()
 	a := &fakeSession{name: "a"}
@@ -159,7 +159,7 @@ func TestSubscriptionOfAPull(t *testing.T) {
 	say(c, a, first)
 	second := beat("b@1", "g", remoting.Clustering, "T")
 	second.Consumers[0].Subscriptions[0].Expression = "y"
-	second.Consumers[0].Subscriptions[0].Version = 1_000_000_000_000 // in other units
+	second.Consumers[0].Subscriptions[0].Version = 1_000_000_000_000 // in a different unit
 	say(c, b, second)
 	for _, tt := range []struct {
 		name    string
@@ -179,7 +179,7 @@ func TestSubscriptionOfAPull(t *testing.T) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}
-	// Each member is served by its own wish, whoever spoke last.
+	// Each member is served by its own subscription, regardless of the latest heartbeat.
 	for s, tag := range map[*fakeSession]string{a: "x", b: "y"} {
 		if f, err := c.subscription(s, "g", "T", 0); err != nil || !f.Wants(tag) || f.Wants("z") {
 			t.Errorf("%s is served by %v, %v", s.name, f, err)
@@ -193,7 +193,7 @@ func TestSubscriptionOfAPull(t *testing.T) {
 	}
 }
 
-// What a member answers when it is asked counts like a heartbeat, unless a newer one has come meanwhile.
+// Subscriptions fetched from a member count as a heartbeat, unless a newer heartbeat has arrived.
 func TestResubscribe(t *testing.T) {
 	c, _ := testClients()
 	a := &fakeSession{name: "a"}
@@ -203,7 +203,7 @@ func TestResubscribe(t *testing.T) {
 	for _, test := range []struct {
 		topic, expression string
 		version           remoting.Number
-		shared            bool // others have to share anew
+		shared            bool // the group must rebalance
 		wants             string
 	}{
 		{"T", "old", 9, false, "*"},
@@ -244,7 +244,7 @@ func TestConnectionsShown(t *testing.T) {
 	}
 }
 
-// The front itself forgets a client that falls silent on an open connection, and the others hear of it.
+// The front expires a client that stops sending heartbeats on an open connection, and notifies the other members.
 func TestFrontForgetsSilentClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f, err := New(Config{Cluster: &fakeCluster{new(image.Image)}, Options: DefaultOptions(), Logger: slog.New(slog.DiscardHandler)})
@@ -260,7 +260,7 @@ func TestFrontForgetsSilentClients(t *testing.T) {
 		if ids := f.clients.memberIDs(lively, "g"); !slices.Equal(ids, []string{"l@1"}) {
 			t.Errorf("members are %q", ids)
 		}
-		if lively.takeTold() != 2 { // of itself, and of the one that is gone
+		if lively.takeTold() != 2 { // once for its own join, once for the expired member
 			t.Error("the other member did not hear of it")
 		}
 		f.Gone(lively)
@@ -270,7 +270,8 @@ func TestFrontForgetsSilentClients(t *testing.T) {
 	})
 }
 
-// TestAClashOfSubscriptionsIsNamed: with group, members, topic and what each of them wants.
+// TestSubscriptionConflictIsLogged checks that the warning names the group, the members, the topic and both
+// subscriptions.
 func TestAClashOfSubscriptionsIsNamed(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
@@ -278,17 +279,18 @@ func TestAClashOfSubscriptionsIsNamed(t *testing.T) {
 	first.Consumers[0].Subscriptions[0].Expression = "paid"
 	say(c, &fakeSession{name: "a"}, first)
 	say(c, &fakeSession{name: "b"}, second)
-	var line struct{ Msg, Group, Clash string }
+	var line struct{ Msg, Group, Conflict string }
 	if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
 		t.Fatalf("%v: %s", err, &lines)
 	}
-	if line.Msg != "members of a group want different messages: some are read by nobody" || line.Group != "billing" ||
-		line.Clash != `of topic "orders", "B" wants "*" and "A" wants "paid"` {
+	if line.Msg != "inconsistent subscriptions in group; some messages will not be consumed" || line.Group != "billing" ||
+		line.Conflict != `topic "orders": "B" subscribes to "*", but "A" subscribes to "paid"` {
 		t.Errorf("%+v", line)
 	}
 }
 
-// TestRetriesAreNoClash: a consumer that pulls by itself does not subscribe to the group's retry topic, as the others do.
+// TestRetryTopicIsNotAConflict checks that a pull consumer, which unlike other members does not subscribe to the retry
+// topic, causes no warning.
 func TestRetriesAreNoClash(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
@@ -300,8 +302,8 @@ func TestRetriesAreNoClash(t *testing.T) {
 	}
 }
 
-// TestALoneConsumerIsNoClash: it has a connection to each broker, and when it subscribes to another topic they hear of it one after the
-// other. Two processes that call themselves the same do clash.
+// TestSingleConsumerIsNotAConflict checks that a consumer does not conflict with itself while a new subscription
+// reaches its broker connections one at a time. Two processes with the same client id do conflict.
 func TestALoneConsumerIsNoClash(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
@@ -315,7 +317,7 @@ func TestALoneConsumerIsNoClash(t *testing.T) {
 		t.Errorf("the log says %s", &lines)
 	}
 	say(c, &fakeSession{name: "other", entrance: "ROCKETMQ/1"}, beat("A", "billing", remoting.Clustering, "orders"))
-	if !strings.Contains(lines.String(), "want different messages") {
+	if !strings.Contains(lines.String(), "inconsistent subscriptions") {
 		t.Errorf("of two processes the log says %s", &lines)
 	}
 }

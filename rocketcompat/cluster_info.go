@@ -21,14 +21,16 @@ func (r *request) searchesByCluster() bool {
 	return r.forwarded == nil && r.Language == remoting.LanguageJava && r.Version >= firstSearchByCluster
 }
 
-// routedAsTutorial says that a client's routes have to name DefaultCluster. The Dashboard lists the clusters, searches the first of the two names, which
-// in Java's order is that one, and gives up on the error. Tools that have not listed them search the name that their user gave.
+// routeAsDefaultCluster reports whether a client's routes must name DefaultCluster. RocketMQ Dashboard lists the
+// clusters, searches the first of the two names, which in Java's order is DefaultCluster, and fails if no route names
+// it. Tools that have not listed the clusters search the name that the user gave.
 func (r *request) routedAsTutorial() bool {
 	return r.searchesByCluster() && r.front.session(r.conn).toldBothNames.Load()
 }
 
-// brokers lists every broker that has a reachable replica. Tools use it to send a request to all brokers, so a broker that has no leader at the
-// moment must be there, too. A node with a replica does what it can, forwards the rest, or says which node leads.
+// brokers lists every broker that has a reachable replica. Tools use the list to send a request to all brokers, so it
+// must include brokers that currently have no leader. A node with a replica serves the request, forwards it, or reports
+// the leader.
 func (f *Front) brokers(via Endpoint) remoting.ClusterInfo {
 	img := f.cluster.Image()
 	info := remoting.ClusterInfo{AlsoNamed: f.options().clusterNames()[1:]}

@@ -15,39 +15,40 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A group that works off an old backlog reads from the disk and pushes the newest messages out of the page cache. Flow control of cold data
-// (class ColdDataCgCtrService) slows such a group down. Pulls of new messages are never slowed.
+// A group that consumes an old backlog reads from disk and evicts the newest messages from the page cache. Cold data
+// flow control (class ColdDataCgCtrService) throttles such a group. Pulls of new messages are never throttled.
 
 // ColdReadOptions limit how fast consumers pull cold data from a broker.
 type ColdReadOptions struct {
 	Enable bool // coldDataFlowControlEnable
-	// HotBytes is how much of the end of a shard's log is not cold.
+	// HotBytes is the size of the tail of a shard's log that is considered hot.
 	HotBytes int64
-	// GroupThreshold and Threshold are the bytes of a period for each group (cgColdReadThreshold) and for all (globalColdReadThreshold).
+	// GroupThreshold and Threshold limit the bytes per period for each group (cgColdReadThreshold) and for all groups
+	// (globalColdReadThreshold).
 	GroupThreshold, Threshold int64
 }
 
 const (
-	// coldPeriod is the time for which thresholds count.
+	// coldPeriod is the window to which the thresholds apply.
 	coldPeriod = 5 * time.Second
-	// coldHold is how long a pull over a threshold waits for its one message.
+	// coldHold is the delay of a throttled pull, which then returns one message.
 	coldHold = time.Second
-	// coldMemory is how long a group is shown after its last cold read.
+	// coldMemory is how long a group is listed after its last cold read.
 	coldMemory = time.Minute
-	// maxColdGroups bounds the groups that a shard counts. Further ones count for the threshold of all.
+	// maxColdGroups limits the groups tracked per shard. Further groups count only toward the global threshold.
 	maxColdGroups = 10_000
 )
 
 // coldReads counts the cold reads of one shard.
 type coldReads struct {
-	mu     sync.Mutex       // guards all
-	began  time.Time        // the current period
-	hot    message.Position // the first that was not cold then
+	mu     sync.Mutex       // guards all fields
+	began  time.Time        // start of the current period
+	hot    message.Position // first hot position at that time
 	bytes  int64
 	groups map[string]remoting.ColdRead
 }
 
-// advance begins a new period if it is time. It needs mu.
+// advance starts a new period if the current one has elapsed. The caller must hold mu.
 func (c *coldReads) advance(now time.Time, store *rocketcore.Store, hotBytes int64) {
 	if now.Sub(c.began).Abs() < coldPeriod {
 		return
@@ -61,7 +62,7 @@ func (c *coldReads) advance(now time.Time, store *rocketcore.Store, hotBytes int
 	c.began, c.hot, c.bytes, c.groups = now, firstHot(store, hotBytes), 0, kept
 }
 
-// firstHot estimates where the last bytes of a log begin, as if the entries of a segment were of one size.
+// firstHot estimates the position at which the last bytes of a log begin, assuming equal entry sizes within a segment.
 func firstHot(store *rocketcore.Store, bytes int64) message.Position {
 	for _, s := range slices.Backward(store.Log().Segments()) {
 		if s.Bytes > bytes {
@@ -73,7 +74,7 @@ func firstHot(store *rocketcore.Store, bytes int64) message.Position {
 	return 0
 }
 
-// add counts what a group has read.
+// add records a group's cold read.
 func (c *coldReads) add(now time.Time, group string, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,8 +91,9 @@ func coldThreshold(configs map[string]string, broker string) (int64, bool) {
 	return n, err == nil
 }
 
-// readLimited is read under flow control. A pull ends when it reaches a threshold. If that was reached before, it gets one message after a wait,
-// so a slowed group still moves on and its clients log no errors.
+// readLimited is read with flow control. A pull stops when it reaches a threshold. If the threshold was already
+// reached, the pull returns one message after a delay, so that a throttled group still makes progress and its clients
+// log no errors.
 func (p *puller) readLimited(ctx context.Context) (Pulled, error) {
 	f, o := p.front, &p.front.options().ColdReads
 	if !o.Enable || toolGroups[p.Group] {
@@ -183,7 +185,7 @@ func (r *request) alterColdThreshold(ctx context.Context, group string, op contr
 	f := r.front
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
-	if err := f.cluster.Barrier(ctx); err != nil { // the tool has just told another node
+	if err := f.cluster.Barrier(ctx); err != nil { // the tool has just sent the same change to another node
 		return err
 	}
 	img := f.cluster.Image()
@@ -192,7 +194,7 @@ func (r *request) alterColdThreshold(ctx context.Context, group string, op contr
 	switch common, set := configs[op.Name]; {
 	case broker == "":
 		change.Ops = append(change.Ops, ownConfigs(img, configs, op.Name)...)
-	case op.Op == controller.OpDelete && set: // it holds for all brokers, and the others keep it
+	case op.Op == controller.OpDelete && set: // the value applies to all brokers, and the others must keep it
 		for s := range img.Shards() {
 			if own := controller.OnBroker(op.Name, s.Name); s.Name == broker {
 				change.Ops = append(change.Ops, controller.ConfigOp{Name: own, Op: controller.OpDelete})

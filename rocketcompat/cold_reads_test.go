@@ -17,7 +17,8 @@ func withBody(code remoting.RequestCode, body string) *remoting.Command {
 	return r
 }
 
-// Thresholds cut pulls of old messages short, and leave those of new messages and of tools alone. Each group pulls once, so periods don't matter.
+// Thresholds truncate pulls of old messages, but not pulls of new messages or pulls by tools. Each group pulls once, so
+// periods do not matter.
 func TestColdReads(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) {
 		o.ColdReads = ColdReadOptions{Enable: true, HotBytes: 200_000, GroupThreshold: 30_000, Threshold: 1 << 30}

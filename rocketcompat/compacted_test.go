@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestCompactedTopicsNeedKeys: whatever kind of message has no KEYS is refused, and a batch as a whole. What failed goes to topics of the
-// broker's own, which are not compacted because others are.
+// TestCompactedTopicsNeedKeys checks that any message without KEYS is rejected, and with it the whole batch. Retry and
+// dead-letter topics do not inherit compaction.
 func TestCompactedTopicsNeedKeys(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.Topics.Compact, o.Topics.KeepAll = true, true })
 	n.topic("table", 1)
@@ -42,8 +42,8 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 	wantCode(t, c.call(sendV2("%RETRY%g", 0, "x", "")), remoting.Success)
 }
 
-// TestDeletionsInCompactedTopics: an empty body deletes its key. Kafka's clients know that by a null value, RocketMQ's get the message as it was
-// sent. Elsewhere an empty body is a value.
+// TestDeletionsInCompactedTopics checks that an empty body is a tombstone: Kafka clients see a null value, and RocketMQ
+// clients get the message as sent. In other topics an empty body is an ordinary value.
 func TestDeletionsInCompactedTopics(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		n := openNode(t, vfs.NewMemory(), func(o *Options) { o.Topics.Compact, o.Topics.KeepAll = compacted, compacted })

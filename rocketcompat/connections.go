@@ -31,7 +31,8 @@ func consumerList(r *request) remoting.Answer {
 	return remoting.Reply(answer())
 }
 
-// consumerConnections serves GET_CONSUMER_CONNECTION_LIST (class AdminBrokerProcessor): who consumes as a group.
+// consumerConnections serves GET_CONSUMER_CONNECTION_LIST (class AdminBrokerProcessor): the clients of a consumer
+// group.
 func consumerConnections(r *request) *remoting.Command {
 	fields := r.Reader()
 	group := fields.String("consumerGroup")
@@ -45,7 +46,7 @@ func consumerConnections(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(shown), nil)
 }
 
-// producerConnections serves GET_PRODUCER_CONNECTION_LIST: who produces as a group.
+// producerConnections serves GET_PRODUCER_CONNECTION_LIST: the clients of a producer group.
 func producerConnections(r *request) *remoting.Command {
 	fields := r.Reader()
 	group := fields.String("producerGroup")
@@ -82,7 +83,7 @@ func (c *clients) groups() []string {
 	return names
 }
 
-// memberSession is a member and how it is reached.
+// memberSession is a group member and its session.
 type memberSession struct {
 	id, language string
 	version      int32
@@ -111,7 +112,7 @@ func (c *clients) memberSessions(group string) []memberSession {
 	return list
 }
 
-// rename files a client under another id; "" is none. Called under mu.
+// rename reindexes a client under a new id, or removes it from the index if id is "". The caller must hold mu.
 func (c *clients) rename(cl *client, id string) {
 	delete(c.ids[cl.id], cl.sessionOf)
 	if len(c.ids[cl.id]) == 0 {
@@ -126,8 +127,8 @@ func (c *clients) rename(cl *client, id string) {
 	c.ids[id][cl.sessionOf] = cl
 }
 
-// producer finds a client that produces by its id: of several, as of one that has just come by a new connection, that which
-// spoke last, if possible to this node.
+// producer finds a producer by client id. If there are several, for example after a reconnect, it prefers a local one
+// and then the one with the latest heartbeat.
 func (c *clients) producer(id string) (memberSession, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,7 +144,7 @@ func (c *clients) producer(id string) (memberSession, bool) {
 	return memberSession{last.id, last.language, last.version, last.sessionOf}, true
 }
 
-// topicsOf are the topics that a group's members want.
+// topicsOf returns the topics to which a group's members subscribe.
 func (c *clients) topicsOf(group string) map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +157,7 @@ func (c *clients) topicsOf(group string) map[string]bool {
 	return topics
 }
 
-// producerInfos shows all clients of all producer groups (code 328).
+// producerInfos lists the clients of all producer groups (code 328).
 func (c *clients) producerInfos() map[string][]remoting.ProducerInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,7 +173,8 @@ func (c *clients) producerInfos() map[string][]remoting.ProducerInfo {
 	return table
 }
 
-// model is how a client takes part in a group, or how the member does that spoke last; "" if nobody does.
+// model returns a session's message model in a group or, if it is not a member, that of the member with the latest
+// heartbeat. It returns "" for an empty group.
 func (c *clients) model(s Session, group string) remoting.MessageModel {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -193,7 +195,8 @@ func (c *clients) connection(cl *client) remoting.Connection {
 	}
 }
 
-// consumerConnections shows a group's members and the subscriptions of the one that spoke last; false if it has none.
+// consumerConnections returns a group's members and the subscriptions of the member with the latest heartbeat, or false
+// if the group is empty.
 func (c *clients) consumerConnections(group string) (remoting.ConsumerConnection, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,7 +217,7 @@ func (c *clients) consumerConnections(group string) (remoting.ConsumerConnection
 	return shown, true
 }
 
-// producerConnections shows a producer group's clients; false if it has none.
+// producerConnections returns a producer group's clients, or false if it has none.
 func (c *clients) producerConnections(group string) (remoting.ProducerConnection, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -225,7 +228,7 @@ func (c *clients) producerConnections(group string) (remoting.ProducerConnection
 	return shown, len(shown.Connections) > 0
 }
 
-// info shows a wish as tools read it, with tags and hashes derived from the expression.
+// info converts a subscription to the form that tools read, with tags and hashes derived from the expression.
 func (w *wish) info() remoting.SubscriptionInfo {
 	info := remoting.SubscriptionInfo{
 		Topic: w.data.Topic, Expression: w.data.Expression, ExpressionType: w.data.ExpressionType,

@@ -16,28 +16,30 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// What tools ask of RocketMQ's controller (class ControllerRequestProcessor). The metadata quorum is the controller, a shard's leader is the master,
-// its term is the master epoch, and a replica's broker id is the id of its node. Every node answers.
+// Requests from tools to RocketMQ's controller (class ControllerRequestProcessor). The metadata quorum is the
+// controller, a shard's leader is the master, its term is the master epoch, and a replica's broker id is its node id.
+// Every node serves these requests.
 
-// Elections is what the front needs of its node for these requests.
+// Elections is the part of the node that controller requests use.
 type Elections interface {
 	// QuorumLeader is the node that leads the metadata quorum, or image.NoNode.
 	QuorumLeader() image.NodeID
-	// Elect gives a shard that this node leads to another replica, which becomes its preferred leader. It returns the new term.
+	// Elect transfers leadership of a shard that this node leads to another replica, which becomes its preferred
+	// leader. It returns the new term.
 	Elect(ctx context.Context, shard *image.Shard, to image.Replica) (term int64, err error)
 }
 
-// noElections are those of a node that is alone.
+// noElections implements Elections for a standalone node.
 type noElections image.NodeID
 
 func (n noElections) QuorumLeader() image.NodeID { return image.NodeID(n) }
 
 func (noElections) Elect(context.Context, *image.Shard, image.Replica) (int64, error) {
-	return 0, errors.New("this node is alone")
+	return 0, errors.New("this is a standalone node")
 }
 
-// controllerMetadata serves CONTROLLER_GET_METADATA_INFO. Tools send their next request to the leader's address, so this node stands in for a leader
-// that they can't reach.
+// controllerMetadata serves CONTROLLER_GET_METADATA_INFO. Tools send their next request to the leader's address, so
+// this node advertises itself if they cannot reach the leader.
 func controllerMetadata(r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
 	self, leader := f.cluster.NodeID(), f.elections.QuorumLeader()
@@ -58,7 +60,7 @@ func controllerMetadata(r *request) *remoting.Command {
 		Field("controllerLeaderAddress", cmp.Or(r.addressOf(img, leader, 0), r.addressOf(img, self, 0))).Field("peers", voters.String())
 }
 
-// addressOf is where the client reaches a shard on a node; "" if it can't.
+// addressOf returns the address at which the client reaches a shard on a node, or "" if there is none.
 func (r *request) addressOf(img *image.Image, node image.NodeID, shard image.ShardID) string {
 	via := r.via()
 	via.Listener = image.BaseListener(via.Listener)
@@ -66,7 +68,7 @@ func (r *request) addressOf(img *image.Image, node image.NodeID, shard image.Sha
 	return address
 }
 
-// syncStateSets serves CONTROLLER_GET_SYNC_STATE_DATA. As upstream, it leaves out names of which there is no broker.
+// syncStateSets serves CONTROLLER_GET_SYNC_STATE_DATA. As in Apache RocketMQ, unknown broker names are omitted.
 func syncStateSets(r *request) *remoting.Command {
 	var names []string
 	if err := remoting.DecodeBody(r.Body, &names); err != nil {
@@ -120,13 +122,13 @@ func brokerEpochs(_ context.Context, r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(shown), nil)
 }
 
-// ofController is the broker that a request to the controller is about.
+// ofController returns the target broker of a controller request.
 func ofController(r *request) (Endpoint, string) {
 	broker, _ := r.Fields.Get("brokerName")
 	return r.via(), broker
 }
 
-// controlled returns that broker's shard, if this node leads it.
+// controlled returns the target broker's shard, or an error unless this node leads it.
 func (r *request) controlled(img *image.Image) (*image.Shard, error) {
 	if cluster, _ := r.Fields.Get("clusterName"); cluster != "" && !r.front.IsCluster(cluster) {
 		return nil, refuse(remoting.ControllerUnknownBroker, "this is cluster %q, not %q", r.front.options().ClusterName, clip(cluster))
@@ -134,18 +136,18 @@ func (r *request) controlled(img *image.Image) (*image.Shard, error) {
 	_, name := ofController(r)
 	s, ok := img.ShardByName(name)
 	if !ok {
-		return nil, refuse(remoting.ControllerUnknownBroker, "there is no broker %q; mqadmin clusterList shows them", clip(name))
+		return nil, refuse(remoting.ControllerUnknownBroker, "broker %q does not exist; mqadmin clusterList lists the brokers", clip(name))
 	}
 	_, err := r.front.storeOf(img, s)
 	return s, err
 }
 
-// replicaByID finds a replica by its broker id, or refuses with the given code.
+// replicaByID finds a replica by its broker id, or returns a rejection with the given code.
 func replicaByID(s *image.Shard, id string, code remoting.ResponseCode) (image.Replica, error) {
 	n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 	replica, ok := s.ReplicaOn(image.NodeID(n))
 	if err != nil || !ok {
-		return replica, refuse(code, "broker %q has no replica %q; its replicas have the ids of their nodes, %v", s.Name, clip(id), s.Nodes())
+		return replica, refuse(code, "broker %q has no replica %q; its replica ids are the node ids %v", s.Name, clip(id), s.Nodes())
 	}
 	return replica, nil
 }
@@ -163,13 +165,13 @@ func electMaster(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if to.Node == leaderOf(s) {
-		return r.failure(refuse(remoting.ControllerMasterStillExists, "node %d leads broker %q already", to.Node, s.Name))
+		return r.failure(refuse(remoting.ControllerMasterStillExists, "node %d is already the leader of broker %q", to.Node, s.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	term, err := f.elections.Elect(ctx, s, to)
 	if err != nil {
-		return r.failure(refuse(remoting.ControllerElectionFailed, "node %d does not lead broker %q: %v", to.Node, s.Name, err))
+		return r.failure(refuse(remoting.ControllerElectionFailed, "cannot make node %d the leader of broker %q: %v", to.Node, s.Name, err))
 	}
 	if now, ok := f.cluster.Image().Shard(s.ID); ok {
 		s = now
@@ -183,7 +185,8 @@ func electMaster(ctx context.Context, r *request) *remoting.Command {
 		IntField("masterEpoch", term).IntField("syncStateSetEpoch", int64(s.Version))
 }
 
-// cleanReplicas serves CLEAN_BROKER_DATA: it takes replicas out of a broker. A shard keeps its number of replicas, so other nodes take their places.
+// cleanReplicas serves CLEAN_BROKER_DATA: it removes replicas from a broker. The shard keeps its replication factor, so
+// other nodes replace them.
 func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 	f, img, fields := r.front, r.front.cluster.Image(), r.Reader()
 	ids, living := splitNames(fields.OptionalString("brokerControllerIdsToClean"), ";"), fields.OptionalBool("isCleanLivingBroker", false)
@@ -192,7 +195,7 @@ func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if len(ids) == 0 {
-		return r.failure(refuse(remoting.ControllerInvalidClean, "broker %q can't be removed as a whole; name some of its replicas %v with -b", s.Name, s.Nodes()))
+		return r.failure(refuse(remoting.ControllerInvalidClean, "cannot remove all of broker %q; select from its replicas %v with -b", s.Name, s.Nodes()))
 	}
 	var gone []image.NodeID
 	for _, id := range ids {
@@ -201,13 +204,13 @@ func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 		case err != nil:
 			return r.failure(err)
 		case isAlive(img, replica.Node) && !living:
-			return r.failure(refuse(remoting.ControllerInvalidClean, "node %d runs; stop it first, or add -l", replica.Node))
+			return r.failure(refuse(remoting.ControllerInvalidClean, "node %d is running; stop it first, or add -l", replica.Node))
 		}
 		gone = append(gone, replica.Node)
 	}
 	nodes := placement.Replace(img, s.ID, gone)
 	if nodes == nil {
-		return r.failure(refuse(remoting.ControllerInvalidClean, "no other node can take the place of node %d in broker %q; start one first", gone[len(gone)-1], s.Name))
+		return r.failure(refuse(remoting.ControllerInvalidClean, "no node is available to replace node %d in broker %q; start another node first", gone[len(gone)-1], s.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()

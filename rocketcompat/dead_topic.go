@@ -12,11 +12,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A group may name a topic for its dead letters, as Kafka's share groups do (KIP-1191). They are records there with headers that say where they come from,
-// and have the original's key and value if the group asks for it. As long as there is no such topic, or that takes no dead letters, they go where those of
-// other groups go.
+// A group can configure a dead-letter topic, as Kafka's share groups do (KIP-1191). Each dead letter is a record whose
+// headers identify the original, and includes the original's key and value if the group enables copying. If the topic
+// does not exist or does not accept dead letters, they go to the group's default dead-letter topic.
 
-// Headers of dead letters in such topics.
+// Headers of records in a configured dead-letter topic.
 const (
 	deadTopic     = "__dlq.errors.topic"
 	deadPartition = "__dlq.errors.partition"
@@ -26,7 +26,8 @@ const (
 	deadReason    = "__dlq.errors.message"
 )
 
-// deadLetterTopicOf finds the topic that a group has named; false if there is none that takes dead letters.
+// deadLetterTopicOf returns a group's configured dead-letter topic, or false if there is none that accepts dead
+// letters.
 func (f *Front) deadLetterTopicOf(img *image.Image, group string) (*image.Topic, bool) {
 	name := groupConfigs(img, group)[controller.DeadLetterTopic]
 	if name == "" {
@@ -36,7 +37,7 @@ func (f *Front) deadLetterTopicOf(img *image.Image, group string) (*image.Topic,
 	return t, ok && t.Configs[controller.TakesDeadLetters] == "true"
 }
 
-// moveToNamed stores a record as a dead letter in the topic that its group has named.
+// moveToNamed stores a record as a dead letter in its group's configured dead-letter topic.
 func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topic, q *puller, s *rocketcore.SpentRecord) error {
 	var record message.Record
 	if groupConfigs(img, q.Group)[controller.DeadLetterCopy] == "true" {
@@ -47,7 +48,7 @@ func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topi
 		record.Key, record.Value = original.Key, original.Value
 	}
 	source, _ := q.topic.KafkaName()
-	reason := "Offset delivery count exceeded the threshold." // in Kafka's own words, like the other one
+	reason := "Offset delivery count exceeded the threshold." // both texts are Apache Kafka's
 	if s.Rejected {
 		reason = "Offset rejected by client."
 	}
@@ -57,7 +58,7 @@ func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topi
 	} {
 		record.Headers = append(record.Headers, message.Header{Key: h[0], Value: []byte(h[1])})
 	}
-	t, err := f.grow(ctx, img, t, 1, "") // the record and its dead letter are of one shard
+	t, err := f.grow(ctx, img, t, 1, "") // the record and its dead letter must be on the same shard
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topi
 	}
 	to := partitions[0]
 	for _, n := range partitions {
-		if n == q.queue.Number%int32(len(t.Queues)) { // where Kafka would store it
+		if n == q.queue.Number%int32(len(t.Queues)) { // the partition that Kafka would choose
 			to = n
 		}
 	}

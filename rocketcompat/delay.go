@@ -19,22 +19,22 @@ const (
 	propertyTimerDequeue = "TIMER_DEQUEUE_MS"
 )
 
-// timerInternals are properties of timers that no client may set.
+// timerInternals are timer properties that clients cannot set.
 var timerInternals = map[string]bool{
 	propertyTimerOut: true, propertyTimerEnqueue: true, propertyTimerDequeue: true, "TIMER_ROLL_TIMES": true, "TIMER_DELAY_LEVEL": true,
 }
 
-// schedule returns when a message is to be delivered, 0 if at once, and sets its properties to what its consumers will see, as upstream does
-// (classes HookUtils, ScheduleMessageService, TimerMessageStore). A delay level takes precedence and replaces the timer properties. Without
-// one they stay, and TIMER_OUT_MS has the result. In both cases REAL_TOPIC and REAL_QID say where the message was sent to. Relative delays
-// count from now by the shard's clock, whatever the client's clock says.
+// schedule returns a message's delivery time, or 0 for immediate delivery, and rewrites its properties as Apache
+// RocketMQ does (classes HookUtils, ScheduleMessageService, TimerMessageStore). A delay level takes precedence and
+// replaces the timer properties. Otherwise they are kept, and TIMER_OUT_MS holds the delivery time. In both cases
+// REAL_TOPIC and REAL_QID hold the destination. Relative delays are measured by the shard's clock, not the client's.
 func (f *Front) schedule(m *message.Message, topic string, queueID int32, shard *rocketcore.Store) (due int64, err error) {
 	if v, ok := m.Property("TIMER_DEL_UNIQKEY"); ok {
-		return 0, refuse(remoting.MessageIllegal, "TIMER_DEL_UNIQKEY=%s: a delayed message is recalled by its handle (RECALL_MESSAGE)", clip(v))
+		return 0, refuse(remoting.MessageIllegal, "TIMER_DEL_UNIQKEY=%s is not supported: recall a delayed message by its handle (RECALL_MESSAGE)", clip(v))
 	}
 	m.Properties = without(m.Properties, func(name string) bool { return timerInternals[name] })
 	if !slices.ContainsFunc(m.Properties, func(p message.Property) bool { return message.Delays(p.Name) }) {
-		return 0, nil // without a look at the shard's clock, which has one lock for all connections
+		return 0, nil // avoids reading the shard's clock, whose lock all connections share
 	}
 	levels, now := f.options().DelayLevels, shard.Now()
 	due, level, err := levels.Due(m.Property, now)
@@ -66,7 +66,7 @@ func without(properties []message.Property, drop func(name string) bool) []messa
 	return kept
 }
 
-// showDequeued adds to a message that had a timer when it was delivered. That is not stored with the message.
+// showDequeued adds the delivery time to a timer message. That time is not stored with the message.
 func showDequeued(m *message.Message, found *rocketcore.Found) {
 	if found.Due == 0 {
 		return
@@ -74,7 +74,7 @@ func showDequeued(m *message.Message, found *rocketcore.Found) {
 	if _, timed := m.Property(propertyTimerOut); !timed {
 		return
 	}
-	if _, noted := m.Property(propertyTimerDequeue); !noted { // a retry of it keeps what the first delivery said
+	if _, noted := m.Property(propertyTimerDequeue); !noted { // a retry keeps the value from the first delivery
 		setProperty(m, propertyTimerDequeue, strconv.FormatInt(found.Time, 10))
 	}
 }

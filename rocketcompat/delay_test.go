@@ -2,7 +2,7 @@ package rocketcompat
 
 import "testing"
 
-// FuzzRecallHandle wants no panic, and a handle to name what it was made of.
+// FuzzRecallHandle checks that parsing never panics and that handles round-trip.
 func FuzzRecallHandle(f *testing.F) {
 	f.Add(recallHandle("T", "broker-a", 1700000000000, "id"))
 	f.Add("djEgVCBicm9rZXItYSA1")

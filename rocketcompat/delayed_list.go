@@ -15,11 +15,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// maxDelayedPage bounds one answer of listDelayed: each message is read from disk.
+// maxDelayedPage limits the page size of listDelayed, which reads each message from disk.
 const maxDelayedPage = 256
 
-// listDelayed serves DUOLOG_LIST_DELAYED: what waits to be delivered in a topic, or in all of a broker if none is named, in the order of the due
-// times. The field after is the Next of the list before.
+// listDelayed serves DUOLOG_LIST_DELAYED: the pending delayed messages of a topic, or of the whole broker if no topic
+// is given, ordered by due time. The field after holds the previous page's Next.
 func listDelayed(ctx context.Context, r *request) *remoting.Command {
 	h := r.Reader()
 	broker, topic, after := h.OptionalString("bname"), h.OptionalString("topic"), h.OptionalString("after")
@@ -66,7 +66,7 @@ func listDelayed(ctx context.Context, r *request) *remoting.Command {
 	return r.body(json.Marshal(list))
 }
 
-// parseCursor reads the Next of a list.
+// parseCursor parses the Next cursor of a page.
 func parseCursor(after string) (rocketcore.Delayed, error) {
 	if after == "" {
 		return rocketcore.Delayed{}, nil
@@ -79,10 +79,11 @@ func parseCursor(after string) (rocketcore.Delayed, error) {
 			return rocketcore.Delayed{Due: ms, Position: p}, nil
 		}
 	}
-	return rocketcore.Delayed{}, refuse(remoting.InvalidParameter, "%q is not where a list of delayed messages went on", clip(after))
+	return rocketcore.Delayed{}, refuse(remoting.InvalidParameter, "invalid cursor %q for the list of delayed messages", clip(after))
 }
 
-// describeDelayed looks into a delayed batch. It is false for one that was delivered, or whose topic was deleted, in between.
+// describeDelayed reads and describes a delayed batch. It returns false if the batch has since been delivered or its
+// topic deleted.
 func describeDelayed(img *image.Image, shard *image.Shard, store *rocketcore.Store, d *rocketcore.Delayed) (remoting.DelayedMessage, bool, error) {
 	t, ok := img.TopicByID(d.Queue.Topic)
 	if !ok {
@@ -113,7 +114,8 @@ func describeDelayed(img *image.Image, shard *image.Shard, store *rocketcore.Sto
 	return out, true, nil
 }
 
-// deliverDelayed serves DUOLOG_DELIVER_DELAYED: it delivers now what a recall handle names or, without one, all that waits in a topic.
+// deliverDelayed serves DUOLOG_DELIVER_DELAYED. It immediately delivers the message identified by a recall handle or,
+// without a handle, all delayed messages of a topic.
 func deliverDelayed(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	broker, topic, handle := fields.OptionalString("bname"), fields.OptionalString("topic"), fields.OptionalString("handle")
@@ -144,7 +146,7 @@ func deliverDelayed(ctx context.Context, r *request) *remoting.Command {
 	return r.ok().IntField("delivered", int64(n))
 }
 
-// deliverNamed delivers what a recall handle names, if it still waits.
+// deliverNamed delivers the message identified by a recall handle, if it is still pending.
 func deliverNamed(ctx context.Context, store *rocketcore.Store, queues []message.Queue, h recall) (int, error) {
 	found, err := findDelayed(ctx, store, queues, h)
 	if err != nil || found == nil {
@@ -153,7 +155,8 @@ func deliverNamed(ctx context.Context, store *rocketcore.Store, queues []message
 	return deliverNow(ctx, store, *found)
 }
 
-// deliverAll delivers what waits in queues. What comes in meanwhile has a later position, but may be delivered too.
+// deliverAll delivers all delayed messages of the queues. Messages that arrive during the call have later positions,
+// but may be delivered too.
 func deliverAll(ctx context.Context, store *rocketcore.Store, queues []message.Queue) (sum int, err error) {
 	o := rocketcore.DelayedOptions{Queues: queues}
 	for {

@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// delayedMessage is the only message that waits.
+// delayedMessage returns the only pending delayed message.
 func (n *testNode) delayedMessage() (message.Message, rocketcore.Delayed) {
 	n.t.Helper()
 	list, err := n.store.Delayed(n.t.Context(), rocketcore.DelayedOptions{})
@@ -41,8 +41,8 @@ func TestDelayProperties(t *testing.T) {
 	at := time.Now().UnixMilli() + 5*hour
 	for name, tt := range map[string]struct {
 		properties string
-		delay      int64  // 0: stored at once
-		seen       string // by consumers; where it waits also REAL_TOPIC and REAL_QID, and with a timer TIMER_OUT_MS and TIMER_ENQUEUE_MS
+		delay      int64  // 0: delivered immediately
+		seen       string // properties that consumers see; a delay adds REAL_TOPIC and REAL_QID, a timer also TIMER_OUT_MS and TIMER_ENQUEUE_MS
 	}{
 		"level":            {"DELAY=1", hour, "DELAY=1"},
 		"level too high":   {"DELAY=99", 3 * hour, "DELAY=2"},
@@ -64,10 +64,10 @@ func TestDelayProperties(t *testing.T) {
 		must.OK(t, err)
 		encoded := strings.NewReplacer("=", "\x01", " ", "\x02").Replace(tt.properties+" UNIQ_KEY=id") + "\x02"
 		before := n.store.Now()
-		answer := c.call(sendV2("T", 1, "x", encoded))
-		wantCode(t, answer, remoting.Success)
+		response := c.call(sendV2("T", 1, "x", encoded))
+		wantCode(t, response, remoting.Success)
 		after := n.store.Now()
-		handle, parked := answer.Fields.Get("recallHandle")
+		handle, parked := response.Fields.Get("recallHandle")
 		if parked != (tt.delay != 0) {
 			t.Errorf("%s: recall handle %q", name, handle)
 			continue
@@ -110,9 +110,9 @@ func TestDelayProperties(t *testing.T) {
 			t.Errorf("%s: due %d ms later, want %d", name, d.Due-before, tt.delay)
 		}
 		recall := remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "pg").Field("topic", "T").Field("recallHandle", handle)
-		answer = c.call(recall)
-		wantCode(t, answer, remoting.Success)
-		if id := field(t, answer, "msgId"); id != "id" {
+		response = c.call(recall)
+		wantCode(t, response, remoting.Success)
+		if id := field(t, response, "msgId"); id != "id" {
 			t.Errorf("%s: recalled %q", name, id)
 		}
 		if n.store.Pending() != 0 {
@@ -125,9 +125,9 @@ func TestDelayedMessageWakesAPull(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	answer := c.call(sendV2("T", 0, "soon", "TIMER_DELAY_MS\x01100\x02"))
-	wantCode(t, answer, remoting.Success)
-	handle := field(t, answer, "recallHandle")
+	response := c.call(sendV2("T", 0, "soon", "TIMER_DELAY_MS\x01100\x02"))
+	wantCode(t, response, remoting.Success)
+	handle := field(t, response, "recallHandle")
 	list := messages(t, c.call(pullRequest("T", 0, 0, remoting.Field{Name: "sysFlag", Value: "6"})))
 	if len(list) != 1 || string(list[0].Body) != "soon" || list[0].QueueOffset != 0 {
 		t.Fatalf("pulled %+v", list)
@@ -146,13 +146,13 @@ func TestDelayedMessageWakesAPull(t *testing.T) {
 		return base64.URLEncoding.EncodeToString(fmt.Appendf(nil, "v1 T broker-a %d %s", n.store.Now()+60_000, id))
 	}
 	for name, tt := range map[string]struct {
-		answer *remoting.Command
-		code   remoting.ResponseCode
-		remark string
+		response *remoting.Command
+		code     remoting.ResponseCode
+		remark   string
 	}{
 		"too late":      {recall("T", handle), remoting.IllegalOperation, "too late"},
-		"unknown":       {recall("T", later("id")), remoting.IllegalOperation, "does not wait"},
-		"other topic":   {recall("U", handle), remoting.IllegalOperation, `of topic "T"`},
+		"unknown":       {recall("T", later("id")), remoting.IllegalOperation, "is not pending"},
+		"other topic":   {recall("U", handle), remoting.IllegalOperation, `for topic "T"`},
 		"no topic":      {recall("U", base64.URLEncoding.EncodeToString([]byte("v1 U broker-a 5 id"))), remoting.TopicNotExist, `"U"`},
 		"no base64":     {recall("T", "?"), remoting.IllegalOperation, "handle"},
 		"too few words": {recall("T", base64.URLEncoding.EncodeToString([]byte("v1 T broker-a 5"))), remoting.IllegalOperation, "handle"},
@@ -161,8 +161,8 @@ func TestDelayedMessageWakesAPull(t *testing.T) {
 		"no handle": {c.call(remoting.NewRequest(remoting.RecallMessage).Field("topic", "T")), remoting.InvalidParameter,
 			`"recallHandle" is missing`},
 	} {
-		if remoting.ResponseCode(tt.answer.Code) != tt.code || !strings.Contains(tt.answer.Remark, tt.remark) {
-			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(tt.answer.Code), tt.answer.Remark, tt.code, tt.remark)
+		if remoting.ResponseCode(tt.response.Code) != tt.code || !strings.Contains(tt.response.Remark, tt.remark) {
+			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(tt.response.Code), tt.response.Remark, tt.code, tt.remark)
 		}
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// deleteTopic serves DELETE_TOPIC_IN_BROKER: it deletes a topic on the broker that gets the request, with its messages there. The topic is gone with
-// the last broker that had it. One that does not exist is no error: tools repeat the request to all brokers when one of them did not answer.
+// deleteTopic serves DELETE_TOPIC_IN_BROKER: it deletes a topic and its messages on the target broker. The topic itself
+// is deleted when no broker has it. An unknown topic is not an error, because tools repeat the request to all brokers
+// if one of them did not respond.
 func deleteTopic(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	name := fields.String("topic")
@@ -20,11 +21,11 @@ func deleteTopic(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if name == "" {
-		return r.failure(refuse(remoting.InvalidParameter, "the topic has no name"))
+		return r.failure(refuse(remoting.InvalidParameter, "the topic name is missing"))
 	}
 	f, img := r.front, r.front.cluster.Image()
 	if _, own := f.namesake(img, name); own || closedTopics[name] || name == templateTopic {
-		return r.failure(refuse(remoting.InvalidParameter, "topic %q is a system topic and can't be deleted", name))
+		return r.failure(refuse(remoting.InvalidParameter, "topic %q is a system topic and cannot be deleted", name))
 	}
 	topic, ok := img.Resolve(name)
 	if !ok {
@@ -45,7 +46,7 @@ func deleteTopic(ctx context.Context, r *request) *remoting.Command {
 	return r.done(f.empty(ctx, topic, s))
 }
 
-// empty deletes the messages that a topic has on a broker.
+// empty deletes a topic's messages on a broker.
 func (f *Front) empty(ctx context.Context, t *image.Topic, s *image.Shard) error {
 	store, err := f.storeOf(f.cluster.Image(), s)
 	if err != nil {
@@ -66,8 +67,8 @@ func (f *Front) empty(ctx context.Context, t *image.Topic, s *image.Shard) error
 	return nil
 }
 
-// ofDeletion is the broker that a deletion is for, whose leader deletes the messages. While older nodes run none can delete for one broker
-// alone, and this node says so.
+// ofDeletion returns the target broker of a deletion, whose leader deletes the messages. While older nodes are running,
+// per-broker deletion is unavailable, and this node reports the error itself.
 func ofDeletion(r *request) (Endpoint, string) {
 	via, broker := named(r)
 	if !r.front.perBrokerServed() {
@@ -76,7 +77,8 @@ func ofDeletion(r *request) (Endpoint, string) {
 	return via, broker
 }
 
-// trimQueue serves DUOLOG_TRIM_QUEUE: it deletes a queue's messages before an offset, and answers with the first offset that is left.
+// trimQueue serves DUOLOG_TRIM_QUEUE: it deletes a queue's messages before an offset and responds with the new start
+// offset.
 func trimQueue(ctx context.Context, r *request) *remoting.Command {
 	h := r.Reader()
 	broker, topic, queue, to := h.OptionalString("bname"), h.String("topic"), h.Int32("queueId"), h.Int64("offset")

@@ -10,29 +10,30 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Delivered is a message on its way to a consumer. Its own properties are to be followed by Front.DeliveryProperties.
+// Delivered is a message being delivered to a consumer. Front.DeliveryProperties must be appended to its own
+// properties.
 type Delivered struct {
 	message.Message
-	// Table is the encoded properties, where Properties has none.
+	// Table holds the encoded properties when Properties is empty.
 	Table     []byte
 	Topic     string // as the consumer names it
 	QueueID   int32
-	Partition int32 // the queue's number for Kafka's clients, where View found the message
+	Partition int32 // Kafka partition number; set by View
 	Offset    message.Offset
 	Position  message.Position
 	StoreTime int64 // ms
-	Together  bool  // it was sent in a batch, with others
+	Together  bool  // sent as part of a batch
 }
 
-// deliveryProperties are the properties, encoded, that upstream's broker adds to messages when it stores them. They are the same for all
-// messages, so they are not stored here but added to what is delivered.
+// deliveryProperties are the encoded properties that Apache RocketMQ's broker adds when it stores a message. They are
+// the same for all messages, so duolog adds them on delivery instead of storing them.
 type deliveryProperties struct {
-	alone string // for a message that was sent by itself
-	// For one of a batch. Upstream adds nothing there (class MessageExtEncoder), which means that clients trace it.
+	alone string // for a message sent individually
+	// For a message of a batch. Apache RocketMQ adds nothing to these (class MessageExtEncoder), so clients trace them.
 	together string
 }
 
-// DeliveryProperties follow a message's own properties, encoded.
+// DeliveryProperties returns the encoded properties to append to a message's own.
 func (f *Front) DeliveryProperties(d *Delivered) string {
 	if d.Together {
 		return f.delivery.Load().together
@@ -40,7 +41,7 @@ func (f *Front) DeliveryProperties(d *Delivered) string {
 	return f.delivery.Load().alone
 }
 
-// deliveryBytes is how long DeliveryProperties can be.
+// deliveryBytes returns the maximum length of DeliveryProperties.
 func (f *Front) deliveryBytes() int { return len(f.delivery.Load().alone) }
 
 // attributesOf decodes RocketMQ's attributes of a batch's messages; nil for a batch that a Kafka client wrote.
@@ -51,12 +52,13 @@ func attributesOf(found *rocketcore.Found) ([]message.Attributes, error) {
 	return message.DecodeAttributes(found.Attributes)
 }
 
-// showsMore says that a consumer gets other properties than those of the record, which take size bytes.
+// rewritesProperties reports whether the delivered properties differ from the record's, whose encoded length is size.
 func (f *Front) showsMore(found *rocketcore.Found, size int) bool {
 	return found.Prepared != 0 || found.Due != 0 || size > remoting.MaxPropertiesBytes-f.deliveryBytes()
 }
 
-// deliver makes the message of a record that a client gets. The topic is named as the client names it, the queue as on this broker.
+// deliver converts a record to the message that a client receives. topic is the name that the client uses, and queueID
+// is local to the broker.
 func (f *Front) deliver(
 	topic string, queueID int32, found *rocketcore.Found, r message.Record, attributes *message.Attributes, offset message.Offset,
 ) Delivered {
@@ -68,29 +70,30 @@ func (f *Front) deliver(
 	return d
 }
 
-// place says where a record's message lies.
+// setLocation sets the message's topic, queue, offset and position from its record.
 func (d *Delivered) place(topic string, queueID int32, found *rocketcore.Found, r *message.Record, offset message.Offset) {
 	d.Topic, d.QueueID, d.Offset = topic, queueID, offset
 	d.Position, d.StoreTime, d.Together = found.Position+message.Position(r.OffsetDelta), found.Time, found.Count > 1
 }
 
-// maxMessagesBytes is the longest body with messages: the largest frame that clients take, less its header. Any message that a pull does not skip fits.
+// maxMessagesBytes limits a response body with messages: the largest frame that clients accept, less the header. Any
+// message that a pull does not skip fits.
 const maxMessagesBytes = remoting.MaxFrameBytes - 64<<10
 
-// messageBody is the body of an answer while messages are added to it. It has no memory before the first one.
+// messageBody builds a response body from messages. It allocates nothing until the first message is added.
 type messageBody struct {
 	front    *Front
 	host     netip.AddrPort // see encodeMessages
-	expected int            // messages
+	expected int            // expected number of messages
 	memory   *memory.Block
 	bytes    []byte
 	failed   error
 }
 
-// usualPullBytes bounds the memory that the first message takes for those that may follow.
+// usualPullBytes limits the memory that is preallocated, at the first message, for the messages that may follow.
 const usualPullBytes = 256 << 10
 
-// add encodes a message; false if there is no room for it.
+// add encodes a message. It returns false if the message does not fit.
 func (b *messageBody) add(d *Delivered) bool {
 	m := b.front.wireMessage(d, b.host)
 	size := m.Size() + len(d.Table)
@@ -108,8 +111,8 @@ func (b *messageBody) add(d *Delivered) bool {
 	return b.failed == nil
 }
 
-// encodeMessages writes messages one after the other. Their store host is this node as the client reaches it, whichever node stored them: it
-// is where clients send messages back to.
+// encodeMessages concatenates encoded messages. Their store host is this node's address as seen by the client,
+// whichever node stored them, because clients send failed messages back to the store host.
 func (f *Front) encodeMessages(messages []Delivered, host netip.AddrPort) ([]byte, error) {
 	if len(messages) == 0 {
 		return nil, nil
@@ -122,7 +125,7 @@ func (f *Front) encodeMessages(messages []Delivered, host netip.AddrPort) ([]byt
 	}
 	if size > maxMessagesBytes {
 		return nil, &Refusal{Code: remoting.SystemError, Sentence: fmt.Sprintf(
-			"the message at offset %d is %d bytes with its properties, more than the %d that RocketMQ clients take in one frame",
+			"the message at offset %d is %d bytes with its properties, which exceeds the RocketMQ client frame limit of %d",
 			messages[0].Offset, size, maxMessagesBytes)}
 	}
 	body, err := make([]byte, 0, size), error(nil)

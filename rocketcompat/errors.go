@@ -13,30 +13,30 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Refusal is an answer that the front itself decided on: a code and a sentence for the remark.
+// Rejection is an error raised by the front itself, with the response code and remark to send.
 type Refusal struct {
 	Code     remoting.ResponseCode
 	Sentence string
-	// Forbidden says in the answer to a pull who forbids it (class ForbiddenType), 0 if nobody does.
+	// Forbidden is the reason code in a rejected pull's response (class ForbiddenType), or 0.
 	Forbidden int32
 }
 
-// Error returns the sentence.
+// Error returns the remark.
 func (r *Refusal) Error() string { return r.Sentence }
 
 func refuse(code remoting.ResponseCode, format string, args ...any) error {
 	return &Refusal{Code: code, Sentence: fmt.Sprintf(format, args...)}
 }
 
-// explanations maps errors from below to codes; the first that matches counts. Clients of both languages send a message
-// again after codes 1, 14, 16 and 17, Java's also after 2: a code from that list is only right where trying again, at
-// once or at another broker, can help.
+// errorCodes maps errors from lower layers to response codes; the first match wins. Java and Go clients retry a send
+// after codes 1, 14, 16 and 17, and Java clients also after 2. Use these codes only where a retry, immediate or on
+// another broker, can succeed.
 var explanations = []struct {
 	err  error
 	code remoting.ResponseCode
 }{
 	{rocketcore.ErrUnknownQueue, remoting.TopicNotExist},
-	{rocketcore.ErrNoMajority, remoting.SystemError}, // as upstream's broker has it (PutMessageStatus.IN_SYNC_REPLICAS_NOT_ENOUGH)
+	{rocketcore.ErrNoMajority, remoting.SystemError}, // as in Apache RocketMQ (PutMessageStatus.IN_SYNC_REPLICAS_NOT_ENOUGH)
 	{rocketcore.ErrNotLeader, remoting.ServiceNotAvailable},
 	{rocketcore.ErrDiskFull, remoting.ServiceNotAvailable},
 	{rocketcore.ErrClosed, remoting.ServiceNotAvailable},
@@ -75,8 +75,8 @@ var explanations = []struct {
 	{context.DeadlineExceeded, remoting.SystemBusy},
 }
 
-// Explain maps any error of the front or the core to RocketMQ's code and the sentence for the remark. It is the only
-// place that does. nil is success.
+// Explain maps any error of the front or the core to a RocketMQ response code and remark. It is the only such mapping.
+// nil maps to Success.
 func Explain(err error) (remoting.ResponseCode, string) {
 	if err == nil {
 		return remoting.Success, ""

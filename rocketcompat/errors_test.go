@@ -44,7 +44,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// Every explanation can be reached: no earlier one hides it.
+// Every entry of errorCodes is reachable: no earlier entry shadows it.
 func TestExplanationsDoNotHideEachOther(t *testing.T) {
 	for _, e := range explanations {
 		if code, _ := Explain(e.err); code != e.code {

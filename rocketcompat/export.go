@@ -9,17 +9,18 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// exports are the files in which Apache's broker keeps its configs as JSON, by the names of class ConfigType in lower case. Each has the body of a request.
+// exports lists the JSON files in which Apache RocketMQ's broker stores its configs, keyed by the lower case names of
+// class ConfigType. Each file holds the response body of a request.
 var exports = map[string]struct {
-	file string
-	ask  func(ctx context.Context, r *request) *remoting.Command
+	file  string
+	build func(ctx context.Context, r *request) *remoting.Command
 }{
 	"topics":             {"topics.json", func(_ context.Context, r *request) *remoting.Command { return topicConfigs(r) }},
 	"subscriptiongroups": {"subscriptionGroup.json", func(_ context.Context, r *request) *remoting.Command { return allGroupConfigs(r) }},
 	"consumeroffsets":    {"consumerOffset.json", allOffsets},
 }
 
-// exportConfigs serves EXPORT_ROCKSDB_CONFIG_TO_JSON: a broker writes its topics, groups or offsets to files on its own machine.
+// exportConfigs serves EXPORT_ROCKSDB_CONFIG_TO_JSON: a broker writes its topics, groups or offsets to local files.
 func exportConfigs(ctx context.Context, r *request) *remoting.Command {
 	f, fields := r.front, r.Reader()
 	kinds := splitNames(strings.ToLower(fields.String("configType")), ";")
@@ -27,15 +28,15 @@ func exportConfigs(ctx context.Context, r *request) *remoting.Command {
 	if err = cmp.Or(fields.Err(), err); err != nil {
 		return r.failure(err)
 	}
-	if len(kinds) == 0 || slices.ContainsFunc(kinds, func(kind string) bool { return exports[kind].ask == nil }) {
+	if len(kinds) == 0 || slices.ContainsFunc(kinds, func(kind string) bool { return exports[kind].build == nil }) {
 		return r.Answer(remoting.InvalidParameter, "configType must name topics, subscriptionGroups or consumerOffsets")
 	}
 	if f.export == nil {
-		return r.Answer(remoting.NoPermission, "this node has no directory for exports")
+		return r.Answer(remoting.NoPermission, "this node has no export directory")
 	}
 	slices.Sort(kinds)
 	for _, kind := range slices.Compact(kinds) {
-		answer := exports[kind].ask(ctx, r)
+		answer := exports[kind].build(ctx, r)
 		if remoting.ResponseCode(answer.Code) != remoting.Success {
 			return answer
 		}

@@ -7,26 +7,26 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// What the HTTP API shows of this front.
+// Statistics that the HTTP API reads from this front.
 
-// Messages counts what clients have sent and consumed since the start.
+// Messages returns the number of messages sent and consumed since startup.
 func (f *Front) Messages() (sent, delivered int64) {
 	return f.traffic.sent.Load(), f.traffic.delivered.Load()
 }
 
-// countDelivered leaves out what tools read: looking at the console is no traffic.
+// countDelivered excludes reads by tools, so that browsing the console does not count as traffic.
 func (f *Front) countDelivered(group string, messages int) {
 	if group != "TOOLS_CONSUMER" {
 		f.traffic.delivered.Add(int64(messages))
 	}
 }
 
-// WriteRate is how many messages of either protocol a topic got on a shard in each second of the last minute.
+// WriteRate returns a topic's messages per second on a shard, for both protocols, averaged over the last minute.
 func (f *Front) WriteRate(shard image.ShardID, topic image.UUID) float64 {
 	return f.traffic.perSecond(flow{shard: shard, topic: topic})
 }
 
-// Connected lists the clients of this node that have sent a heartbeat, by their addresses.
+// Connected returns this node's clients that have sent a heartbeat, keyed by address.
 func (f *Front) Connected() map[netip.AddrPort]ClientInfo {
 	f.clients.mu.Lock()
 	defer f.clients.mu.Unlock()
@@ -39,7 +39,7 @@ func (f *Front) Connected() map[netip.AddrPort]ClientInfo {
 	return all
 }
 
-// Clashes says whether members of a group subscribe to different messages.
+// HasSubscriptionConflict reports whether members of a group have different subscriptions.
 func (f *Front) Clashes(group string) bool {
 	f.clients.mu.Lock()
 	defer f.clients.mu.Unlock()

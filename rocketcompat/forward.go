@@ -13,23 +13,23 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Clients ask for routes every thirty seconds. When another node has begun to lead a broker, some go on talking to the one that led it:
-// that passes their requests on.
+// Clients refresh routes every thirty seconds. After a leader change, some keep sending to the previous leader, which
+// forwards their requests.
 
-// forwarded is how a client came in whose request another node passes on.
+// forwarded holds the session and endpoint of a request that another node has forwarded.
 type forwarded struct {
 	session Session
 	via     Endpoint
 }
 
 const (
-	// forwardTimeout bounds the wait for the leader's answer; clients give up after three seconds or more.
+	// forwardTimeout limits the wait for the leader's response. Clients time out after three seconds or more.
 	forwardTimeout = 3 * time.Second
-	// forwardedPullTimeout bounds a long poll that holds up two nodes.
+	// forwardedPullTimeout limits a forwarded long poll, which occupies two nodes.
 	forwardedPullTimeout = time.Second
 )
 
-// LedElsewhere is the node that leads the broker which a request means, if that is another one in reach.
+// RemoteLeader returns the leader of a request's target broker, and true if that is another node and is not fenced.
 func (f *Front) LedElsewhere(via Endpoint, broker string) (image.NodeID, bool) {
 	img := f.cluster.Image()
 	s, err := f.shard(img, via, broker)
@@ -40,10 +40,10 @@ func (f *Front) LedElsewhere(via Endpoint, broker string) (image.NodeID, bool) {
 	return leaderOf(s), ok && !node.Fenced
 }
 
-// Relayed counts a request that is passed on to another node.
+// CountForwarded counts a request that is forwarded to another node.
 func (f *Front) Relayed() { f.counters.relayed.Inc() }
 
-// forward passes a request on to the node that leads what it is about.
+// forward sends a request to the leader of its target broker.
 func (n *peers) forward(r *request, to image.NodeID) remoting.Answer {
 	n.front.Relayed()
 	s, via := r.front.session(r.conn), r.via()
@@ -56,7 +56,7 @@ func (n *peers) forward(r *request, to image.NodeID) remoting.Answer {
 	case remoting.PopMessage, remoting.Notification:
 		wait = remoting.Hold
 	}
-	encoded, err := l.encode() // now: the frame of a long poll is given back
+	encoded, err := l.encode() // encode now: a long poll's frame is released before it waits
 	if err != nil {
 		return remoting.Reply(r.failure(err))
 	}
@@ -65,17 +65,18 @@ func (n *peers) forward(r *request, to image.NodeID) remoting.Answer {
 		defer cancel()
 		answer, err := n.ask(ctx, to, true, encoded)
 		if err != nil {
-			return r.failure(fmt.Errorf("node %d leads this broker, refresh routes: %w", to, err))
+			return r.failure(fmt.Errorf("cannot forward to node %d, which leads this broker; refresh routes: %w", to, err))
 		}
 		return answer
 	})
 }
 
-// withSubscription is a pull that says what its client wants, as a heartbeat has said it here. The leader may not have heard of the client yet.
+// withSubscription returns the pull with the subscription that the client registered on this node, because the leader
+// may not know the client yet.
 func (f *Front) withSubscription(pull *remoting.Command, s Session) *remoting.Command {
 	h, err := remoting.DecodePull(pull)
 	if err != nil || h.SysFlag&remoting.PullSubscription != 0 {
-		return pull // it does already, or the leader says what is wrong with it
+		return pull // already has a subscription, or is malformed and the leader will reject it
 	}
 	wanted, ok := f.clients.wanted(s, h.Group, h.Topic, h.SubVersion)
 	if !ok {
@@ -89,7 +90,7 @@ func (f *Front) withSubscription(pull *remoting.Command, s Session) *remoting.Co
 		Field("subscription", wanted.Expression).Field("expressionType", wanted.ExpressionType)
 }
 
-// serveForwarded answers a request that another node passes on.
+// serveForwarded serves a request that another node has forwarded.
 func (f *Front) serveForwarded(ctx context.Context, from image.NodeID, l *peerMessage) *remoting.Command {
 	r := &request{Request: &remoting.Request{Command: l.command}, front: f, principal: cmp.Or(l.Principal, wire.Anonymous),
 		forwarded: &forwarded{f.remoteSession(from, l), Endpoint{Listener: l.Listener, Local: l.Local, Shard: l.Shard}}}
@@ -103,7 +104,7 @@ func (f *Front) serveForwarded(ctx context.Context, from image.NodeID, l *peerMe
 	return entry.handle(r).Await(ctx)
 }
 
-// remoteSession finds the connection of a client to another node, or makes one up of whom nothing is known yet.
+// remoteSession returns the session of a client connected to another node, or a new one if the client is not known yet.
 func (f *Front) remoteSession(node image.NodeID, l *peerMessage) Session {
 	if s, ok := f.clients.sessionElsewhere(group.ClientKey{Node: int32(node), Session: l.Session}); ok {
 		return s
@@ -111,7 +112,7 @@ func (f *Front) remoteSession(node image.NodeID, l *peerMessage) Session {
 	return &remoteSession{f.peers, node, l.Session, l.Client, l.Listener}
 }
 
-// named is the broker that a request names, or whose port the client used.
+// named returns the broker that a request names, or whose port the client used.
 func named(r *request) (Endpoint, string) {
 	name := "bname"
 	if code := remoting.RequestCode(r.Code); code == remoting.SendMessageV2 || code == remoting.SendBatchMessage {
@@ -121,7 +122,7 @@ func named(r *request) (Endpoint, string) {
 	return r.via(), broker
 }
 
-// ofLocks is the broker of the queues that are to be locked; clients name those of one.
+// ofLocks returns the broker of the queues in a lock request. Clients send one request per broker.
 func ofLocks(r *request) (Endpoint, string) {
 	asked, err := remoting.DecodeQueueLocks(r.Body)
 	if err != nil || len(asked.Queues) == 0 {
@@ -130,7 +131,8 @@ func ofLocks(r *request) (Endpoint, string) {
 	return r.via(), asked.Queues[0].Broker
 }
 
-// ofTransaction is the broker of a half message. Old clients don't name it; if they were asked, the question's number does.
+// ofTransaction returns the broker of a half message. Old clients omit it; in a response to a transaction check, it is
+// derived from the check's number.
 func ofTransaction(r *request) (Endpoint, string) {
 	via, broker := named(r)
 	fields := r.Reader()

@@ -25,64 +25,66 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Config is what a Front is made of.
+// Config holds the dependencies and options of a Front.
 type Config struct {
 	Cluster Cluster
 	Options Options
-	// Shard returns the shard that a listener's port is for. nil, or image.NoShard: for none in particular; a request that
-	// names no broker then means the first shard that this node leads.
+	// Shard returns the shard that a listener's port is dedicated to. If it is nil or returns image.NoShard, a request
+	// that names no broker targets the first shard that this node leads.
 	Shard func(listener string) image.ShardID
-	// Settings are the node's; nil: nobody can change them.
+	// Settings gives access to the node's settings. If nil, they cannot be changed.
 	Settings Settings
 	Logger   *slog.Logger      // nil: slog.Default()
-	Metrics  *metrics.Registry // nil: nothing is shown
+	Metrics  *metrics.Registry // nil: metrics are not exported
 	Now      func() time.Time  // nil: time.Now
-	// Disk returns the space on the data directory's disk; nil: none is shown.
+	// Disk returns the space on the data directory's disk. If nil, disk space is not reported.
 	Disk func() DiskSpace
-	// GiveUpPort closes a port that this node has for old clients alone; false if the port is not one of those. nil: there are none.
+	// ReleasePort closes a port that exists only for old clients, and returns false for any other port. It is nil if
+	// there are no such ports.
 	GiveUpPort func(ctx context.Context, port int) bool
-	// Leaders brings requests about a shard to the node that leads it; nil: this one is alone.
+	// Leaders routes requests for a shard to its leader. It is nil on a standalone node.
 	Leaders *leader.Services
-	// Locks keeps the queue locks of orderly groups; nil: no queue can be locked.
+	// Locks persists the queue locks of orderly groups. If nil, queues cannot be locked.
 	Locks LockKeeper
-	// Backups are what the command line asks for by the remoting protocol; nil: there are none.
+	// Backups serves the command line's backup requests. If nil, backups are unavailable.
 	Backups Backups
-	// Elections moves the leadership of shards; nil: this node is alone.
+	// Elections transfers shard leadership. It is nil on a standalone node.
 	Elections Elections
-	// Export writes a file for operators about a shard; nil: there is no place for such files.
+	// Export writes a shard's export file for operators. If nil, exports are unavailable.
 	Export func(shard image.ShardID, name string, content []byte) error
-	// Authorizer says what clients may do; nil: everything.
+	// Authorizer authorizes requests. If nil, all requests are allowed.
 	Authorizer *authorizer.Authorizer
-	// Quotas counts what clients take; nil: nobody does.
+	// Quotas meters client usage. If nil, there are no quotas.
 	Quotas *quota.Limits
-	// MustSign says whether clients of a listener have to sign their requests, unless their connection says who they are; nil: they don't.
+	// MustSign reports whether a listener requires signed requests on connections that are not otherwise authenticated.
+	// If nil, signatures are not required.
 	MustSign func(listener string) bool
-	// Passwords decrypts what signatures are checked by; nil: there are no passwords.
+	// Passwords decrypts the passwords used to verify signatures. If nil, no passwords are available.
 	Passwords *passwords.Keys
 }
 
-// Backups are copies of the cluster's logs.
+// Backups creates and reads backups of the cluster's logs.
 type Backups interface {
-	// OfferBackup makes copies of all logs and says as JSON what they consist of.
+	// OfferBackup creates copies of all logs and returns their manifest as JSON.
 	OfferBackup(ctx context.Context) ([]byte, error)
-	// ReadBackup reads a part of a file of such a copy, or ends the copy where no file is named.
+	// ReadBackup reads part of a file of such a copy. If file is empty, it releases the copy.
 	ReadBackup(ctx context.Context, log, id, file string, off int64, bytes int) ([]byte, error)
 }
 
 type noBackups struct{}
 
 func (noBackups) OfferBackup(context.Context) ([]byte, error) {
-	return nil, errors.New("this node gives no backups")
+	return nil, errors.New("backups are not available on this node")
 }
 
 func (noBackups) ReadBackup(context.Context, string, string, string, int64, int) ([]byte, error) {
-	return nil, errors.New("this node gives no backups")
+	return nil, errors.New("backups are not available on this node")
 }
 
-// DiskSpace is what a disk has, in bytes.
+// DiskSpace is the free and total space of a disk, in bytes.
 type DiskSpace struct{ Free, Total int64 }
 
-// Used is how full it is, from 0 to 1.
+// Used returns the fraction of the disk in use, from 0 to 1.
 func (d DiskSpace) Used() float64 {
 	if d.Total == 0 {
 		return 0
@@ -92,14 +94,16 @@ func (d DiskSpace) Used() float64 {
 
 // Settings are the settings of running nodes.
 type Settings interface {
-	// AlterSettings changes what is set on this node, or with image.NoNode on all, over what they were started with. Names may be
-	// RocketMQ's. The change holds here when it returns. dry only says whether it would be refused.
+	// AlterSettings overrides the startup settings of this node or, with image.NoNode, of all nodes. RocketMQ setting
+	// names are accepted. The change is in effect on this node when the call returns. If dry is set, the change is only
+	// validated.
 	AlterSettings(ctx context.Context, on image.NodeID, change controller.ConfigChange, dry bool) error
-	// BrokerSettings are those of this node as they hold now, by all names that may be given to AlterSettings but Kafka's.
+	// BrokerSettings returns this node's current settings, under every name that AlterSettings accepts except Kafka's.
 	BrokerSettings() map[string]string
 }
 
-// Front serves RocketMQ's clients and tools. It is a remoting.Handler, and what other protocols of RocketMQ need are methods. Its methods are safe for concurrent use.
+// Front serves RocketMQ's clients and tools. It is a remoting.Handler, and exposes methods for other RocketMQ
+// protocols. Its methods are safe for concurrent use.
 type Front struct {
 	cluster  Cluster
 	settings Settings // may be nil
@@ -108,7 +112,7 @@ type Front struct {
 	log      *slog.Logger
 	now      func() time.Time
 	ids      *remoting.UniqueIDs
-	asking   singleflight.Group // see askSubscriptions
+	asking   singleflight.Group // see fetchSubscriptions
 	clients  *clients
 	lists    *clientLists
 	notices  *notices
@@ -126,7 +130,7 @@ type Front struct {
 	elections Elections
 	export    func(shard image.ShardID, name string, content []byte) error // may be nil
 
-	authorizer    *authorizer.Authorizer // nil: clients may do everything
+	authorizer    *authorizer.Authorizer // nil: all requests are allowed
 	passwords     *passwords.Keys
 	quotas        *quota.Limits
 	mustSign      func(listener string) bool
@@ -141,13 +145,13 @@ type Front struct {
 	sessions    sync.Map // Connection → *session
 	numbered    sync.Map // int64 → *session
 	lastSession atomic.Int64
-	peers       *peers // nil on a node that is alone
+	peers       *peers // nil on a standalone node
 	oldPeers    atomic.Bool
 
 	delivery atomic.Pointer[deliveryProperties]
 	host     atomic.Pointer[knownHost]
 
-	ctx     context.Context // of the front's goroutines; Close ends it
+	ctx     context.Context // for the front's goroutines; canceled by Close
 	stop    context.CancelFunc
 	stopped sync.WaitGroup
 }
@@ -215,13 +219,13 @@ func New(cfg Config) (*Front, error) {
 	return f, nil
 }
 
-// options returns the options that hold now.
+// options returns the current options.
 func (f *Front) options() *Options { return f.opts.Load() }
 
 // Options are the front's settings.
 func (f *Front) Options() Options { return *f.options() }
 
-// take sets the options.
+// setOptions installs the options.
 func (f *Front) take(o *Options) {
 	traces := remoting.AppendProperty(nil, "TRACE_ON", strconv.FormatBool(o.TraceOn))
 	all := remoting.AppendProperty(remoting.AppendProperty(nil, "CLUSTER", o.ClusterName), "MSG_REGION", o.Region)
@@ -233,8 +237,8 @@ func (f *Front) take(o *Options) {
 	f.opts.Store(o)
 }
 
-// Configure changes the options of a front that serves. What answers say of its region, whether clients are to trace, and the bounds of
-// one message or batch stay as they were at its start.
+// Configure changes the options of a running front. The region, the trace flag, and the size limits of a message and a
+// batch keep their startup values.
 func (f *Front) Configure(o Options) error {
 	if err := o.Validate(); err != nil {
 		return err
@@ -246,12 +250,12 @@ func (f *Front) Configure(o Options) error {
 	return nil
 }
 
-// Endpoint describes how a request came in: the listener's name, and the address on which the client reached this node.
+// Endpoint returns the endpoint for a listener name and the address on which the client reached this node.
 func (f *Front) Endpoint(listener string, local netip.AddrPort) Endpoint {
 	return Endpoint{Listener: listener, Local: local, Shard: f.shardOf(listener)}
 }
 
-// Close stops the front's goroutines. Requests that are under way end by themselves.
+// Close stops the front's goroutines. It does not wait for in-flight requests.
 func (f *Front) Close() {
 	f.peers.close()
 	f.stop()
@@ -259,7 +263,7 @@ func (f *Front) Close() {
 	f.stopped.Wait()
 }
 
-// sweep removes what has expired.
+// sweep removes expired state.
 func (f *Front) sweep() {
 	locks, cancel := context.WithTimeout(f.ctx, f.options().MetadataWait)
 	f.locks.sweep(locks)
@@ -272,7 +276,7 @@ func (f *Front) sweep() {
 	f.sweepLent(ctx)
 }
 
-// forgetSilentClients looks ten times per expiry for clients that stopped sending heartbeats without closing their
+// expireClients checks, ten times per expiry period, for clients that stopped sending heartbeats without closing their
 // connection.
 func (f *Front) forgetSilentClients() {
 	defer f.stopped.Done()

@@ -13,8 +13,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// correctionOffsets serves QUERY_CORRECTION_OFFSET: by queue id the lowest offset of all groups in a topic, but for some of them. With a group to
-// compare to, it is that group's, and the greatest possible where the group is ahead of others.
+// correctionOffsets serves QUERY_CORRECTION_OFFSET: for each queue id, the lowest offset of all groups in a topic,
+// except the filtered groups. If a comparison group is given, the result is that group's offset, or math.MaxInt64 where
+// it is ahead of other groups.
 func correctionOffsets(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	topic, compare := fields.String("topic"), strings.TrimSpace(fields.OptionalString("compareGroup"))
@@ -73,7 +74,8 @@ func (f *Front) eachOffset(ctx context.Context, t *image.Topic, s *image.Shard, 
 	return nil
 }
 
-// cloneOffsets serves CLONE_GROUP_OFFSET: it gives one group the offsets of another, on the broker that gets the request, in one topic or in all.
+// cloneOffsets serves CLONE_GROUP_OFFSET: it copies one group's offsets to another on the target broker, for one topic
+// or for all.
 func cloneOffsets(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	from, to, topic := fields.String("srcGroup"), fields.String("destGroup"), fields.OptionalString("topic")
@@ -109,7 +111,7 @@ func cloneOffsets(ctx context.Context, r *request) *remoting.Command {
 	return r.done(store.set(ctx, to, offsets))
 }
 
-// isOn says whether a queue is on a broker; nil is any. A queue of a deleted topic counts as one of every broker.
+// isOn reports whether a queue is on a broker; nil matches any broker. A queue of a deleted topic matches every broker.
 func isOn(img *image.Image, q message.Queue, s *image.Shard) bool {
 	t, ok := img.TopicByID(image.UUID(q.Topic))
 	return !ok || s == nil || slices.Contains(t.OnShard(s.ID), q.Number)
@@ -125,7 +127,7 @@ func allOffsets(ctx context.Context, r *request) *remoting.Command {
 	table := map[string]map[int32]int64{}
 	groups := map[string]bool{}
 	maps.Copy(groups, f.groupsWithOffsets(img))
-	for _, group := range f.groupNames(img, "") { // their offsets may be in shards of which this node has no replica
+	for _, group := range f.groupNames(img, "") { // their offsets may be on shards that have no replica on this node
 		groups[group] = true
 	}
 	for group := range groups {

@@ -14,10 +14,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A consumer group exists as soon as it was set up, or has a retry topic, committed offsets or members, as upstream with
-// autoCreateSubscriptionGroup. Only its settings are stored.
+// A consumer group exists once it is configured or has a retry topic, committed offsets or members, as in Apache
+// RocketMQ with autoCreateSubscriptionGroup. Only its settings are stored.
 
-// groupConfigs returns the settings of a group that were set; nil if there are none.
+// groupConfigs returns a group's explicitly set settings, or nil if there are none.
 func groupConfigs(img *image.Image, group string) map[string]string {
 	if g, ok := img.Group(group); ok {
 		return g.Configs
@@ -25,25 +25,26 @@ func groupConfigs(img *image.Image, group string) map[string]string {
 	return nil
 }
 
-// groupSettings returns a group's settings on a broker or, if that is "", on brokers that have none of their own.
+// groupSettings returns a group's settings on a broker or, if broker is "", the settings for brokers without overrides.
 func groupSettings(img *image.Image, group, broker string) controller.GroupSettings {
 	return controller.SettingsOfGroup(groupConfigs(img, group), broker)
 }
 
-// setOn says whether a group was set up on a broker, or anywhere if that is "".
+// configuredOn reports whether a group is configured on a broker, or on any broker if broker is "".
 func setOn(configs map[string]string, broker string) bool {
 	if broker == "" {
 		return len(configs) > 0
 	}
 	for _, def := range controller.GroupConfigs() {
-		if _, set := controller.ConfigOn(configs, def.Name, broker); set && def.Name != controller.PopTopics { // as upstream, the mode outlives its group
+		if _, set := controller.ConfigOn(configs, def.Name, broker); set && def.Name != controller.PopTopics { // as in Apache RocketMQ, the request mode outlives its group
 			return true
 		}
 	}
 	return false
 }
 
-// setGroup serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP (class AdminBrokerProcessor, as all of these).
+// setGroup serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP (class AdminBrokerProcessor, like the other requests in this
+// file).
 func setGroup(ctx context.Context, r *request) *remoting.Command {
 	group, err := remoting.DecodeSubscriptionGroup(r.Body)
 	if err != nil {
@@ -52,7 +53,7 @@ func setGroup(ctx context.Context, r *request) *remoting.Command {
 	return r.done(r.front.setGroup(ctx, r.via(), group))
 }
 
-// setGroups serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST. It stops at the first that is refused.
+// setGroups serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST. It stops at the first group that is rejected.
 func setGroups(ctx context.Context, r *request) *remoting.Command {
 	var list remoting.SubscriptionGroupList
 	if err := remoting.DecodeBody(r.Body, &list); err != nil {
@@ -66,8 +67,8 @@ func setGroups(ctx context.Context, r *request) *remoting.Command {
 	return r.ok()
 }
 
-// setGroup sets a consumer group up on the broker that gets the request: all settings are then as it says. It ignores consumeFromMinEnable: no broker
-// of Apache's reads it, and mqadmin sends false by default.
+// setGroup creates or updates a consumer group on the target broker, replacing all its settings. It ignores
+// consumeFromMinEnable: Apache RocketMQ's broker never reads it, and mqadmin sends false by default.
 func (f *Front) setGroup(ctx context.Context, via Endpoint, g remoting.SubscriptionGroup) error {
 	if err := checkGroup(g.Name); err != nil {
 		return err
@@ -91,7 +92,7 @@ func (f *Front) setGroup(ctx context.Context, via Endpoint, g remoting.Subscript
 	defer cancel()
 	img := f.cluster.Image()
 	broker := f.addressedName(img, via)
-	if g.Orderly != groupSettings(img, g.Name, broker).Ordered { // older nodes don't know it, and hardly anybody says it
+	if g.Orderly != groupSettings(img, g.Name, broker).Ordered { // set only on change: older nodes do not support it, and it is rarely used
 		ops = append(ops, setConfig(controller.OrderlyEnable, strconv.FormatBool(g.Orderly)))
 	}
 	if broker == "" {
@@ -106,25 +107,27 @@ func setConfig(name, value string) controller.ConfigOp {
 	return controller.ConfigOp{Name: name, Op: controller.OpSet, Value: &value}
 }
 
-// checkIdleFields refuses fields that would have no effect, unless they have their defaults, which tools always send.
+// checkUnsupportedFields rejects fields that would have no effect, unless they have their defaults, which tools always
+// send.
 func checkIdleFields(g *remoting.SubscriptionGroup) error {
 	plain := remoting.NewSubscriptionGroup(g.Name)
 	what := ""
 	switch {
 	case len(g.Attributes) > 0:
-		what = "attributes: there are none"
+		what = "attributes: group attributes are not supported"
 	case g.BrokerID != plain.BrokerID || g.WhichBrokerIfSlow != plain.WhichBrokerIfSlow && g.WhichBrokerIfSlow != 0:
 		what = "brokerId and whichBrokerWhenConsumeSlowly: only leaders serve consumers"
 	case g.SysFlag != plain.SysFlag:
-		what = "groupSysFlag: units are not served"
+		what = "groupSysFlag: units are not supported"
 	}
 	if what != "" {
-		return refuse(remoting.InvalidParameter, "group %q: %s; it would not act", g.Name, what)
+		return refuse(remoting.InvalidParameter, "group %q: %s; the value would have no effect", g.Name, what)
 	}
 	return nil
 }
 
-// policyOf reads a retry policy. Exponential without numbers is upstream's: 5 s, doubled up to 2 h.
+// policyOf converts a retry policy. An exponential policy without parameters uses Apache RocketMQ's defaults: 5 s,
+// doubled up to 2 h.
 func policyOf(p *remoting.GroupRetryPolicy) (controller.Policy, error) {
 	text := controller.LevelPolicy
 	switch {
@@ -172,7 +175,7 @@ func showGroup(img *image.Image, name, broker string) remoting.SubscriptionGroup
 	return g
 }
 
-// groupConfig serves GET_SUBSCRIPTIONGROUP_CONFIG: how a group is set up on the broker that is asked.
+// groupConfig serves GET_SUBSCRIPTIONGROUP_CONFIG: a group's configuration on the target broker.
 func groupConfig(r *request) *remoting.Command {
 	fields := r.Reader()
 	name := fields.String("group")
@@ -192,16 +195,18 @@ func groupConfig(r *request) *remoting.Command {
 }
 
 func noGroup(name string) error {
-	return refuse(remoting.SubscriptionGroupNotExist, "there is no consumer group %q", clip(name))
+	return refuse(remoting.SubscriptionGroupNotExist, "consumer group %q does not exist", clip(name))
 }
 
-// toolGroups are the groups of upstream's tools and proxies (SubscriptionGroupManager.init). Nobody sets them up.
+// toolGroups are the built-in groups of Apache RocketMQ's tools and proxies (SubscriptionGroupManager.init). They need
+// not be created.
 var toolGroups = map[string]bool{
 	"TOOLS_CONSUMER": true, "SELF_TEST_C_GROUP": true, "FILTERSRV_CONSUMER": true,
 	"CID_ONS-HTTP-PROXY": true, "CID_ONSAPI_PULL": true, "CID_ONSAPI_PERMISSION": true, "CID_ONSAPI_OWNER": true,
 }
 
-// groupServed says whether a group may consume here. If it has a retry topic, it is from a time when groups needed no set-up.
+// groupServed reports whether a group may consume. A group with a retry topic qualifies, because it dates from when
+// groups were auto-created.
 func (f *Front) groupServed(img *image.Image, name string) bool {
 	if !f.options().NoAutoCreateGroups || toolGroups[name] || strings.HasPrefix(name, "CID_RMQ_SYS_") {
 		return true
@@ -211,13 +216,13 @@ func (f *Front) groupServed(img *image.Image, name string) bool {
 	return isSetUp || wasThere
 }
 
-// notSetUp refuses the consumers of a group that is not served.
+// groupNotCreated returns the rejection for consumers of a group that must be created first.
 func notSetUp(name string) error {
-	return refuse(remoting.SubscriptionGroupNotExist, "there is no consumer group %q, and groups are not created by their consumers "+
-		"(rocketmq.auto.create.groups.enable)", clip(name))
+	return refuse(remoting.SubscriptionGroupNotExist, "consumer group %q does not exist, and group auto-creation is disabled (rocketmq.auto.create.groups.enable)", clip(name))
 }
 
-// groupKnown reports whether a group exists. One that was only set up exists on the brokers on which that was done.
+// groupKnown reports whether a group exists. A group that has only a configuration exists on the brokers where it was
+// configured.
 func (f *Front) groupKnown(img *image.Image, name, broker string) bool {
 	if setOn(groupConfigs(img, name), broker) {
 		return true
@@ -229,7 +234,7 @@ func (f *Front) groupKnown(img *image.Image, name, broker string) bool {
 	return err == nil && len(store.GroupOffsets(name)) > 0
 }
 
-// groupNames lists every group that exists and that RocketMQ clients can name.
+// groupNames lists every existing group whose name is valid in RocketMQ.
 func (f *Front) groupNames(img *image.Image, broker string) []string {
 	names := map[string]bool{}
 	for g := range img.Groups() {
@@ -250,8 +255,8 @@ func (f *Front) groupNames(img *image.Image, broker string) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// allGroupConfigs serves GET_ALL_SUBSCRIPTIONGROUP_CONFIG: how every group is set up on the broker that is asked. The field that announces
-// further pages is left out: this is all.
+// allGroupConfigs serves GET_ALL_SUBSCRIPTIONGROUP_CONFIG: the configuration of every group on the target broker. The
+// response is never paged, so the paging field is omitted.
 func allGroupConfigs(r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
 	broker := f.addressedName(img, r.via())
@@ -288,8 +293,8 @@ func deleteGroup(ctx context.Context, r *request) *remoting.Command {
 	return r.done(r.front.deleteGroup(ctx, r.via(), group, clean))
 }
 
-// deleteGroup deletes a group's settings on the broker that gets the request and, if clean, its offsets there. Its retry and dead-letter topics stay,
-// as upstream: tools delete them as topics.
+// deleteGroup deletes a group's settings on the target broker and, if clean is set, its offsets there. As in Apache
+// RocketMQ, the retry and dead-letter topics remain; tools delete them separately.
 func (f *Front) deleteGroup(ctx context.Context, via Endpoint, name string, clean bool) error {
 	if err := checkGroup(name); err != nil {
 		return err
@@ -336,7 +341,8 @@ func groupForbidden(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(answer), err)
 }
 
-// forbidTopic returns whether a group may read a topic on the broker that is asked. If readable is not nil, it sets that first.
+// forbidTopic reports whether a group may read a topic on the target broker. If readable is not nil, it sets that value
+// first.
 func (f *Front) forbidTopic(ctx context.Context, via Endpoint, group, topic string, readable *bool) (bool, error) {
 	if err := checkGroup(group); err != nil {
 		return false, err
@@ -361,7 +367,7 @@ func (f *Front) forbidTopic(ctx context.Context, via Endpoint, group, topic stri
 	return !slices.Contains(groupSettings(f.cluster.Image(), group, broker).Forbidden, t.Name), nil
 }
 
-// GroupSettings are how a group is set up, where no broker has its own settings.
+// GroupSettings returns a group's settings without per-broker overrides.
 func (f *Front) GroupSettings(group string) controller.GroupSettings {
 	return groupSettings(f.cluster.Image(), group, "")
 }

@@ -20,7 +20,7 @@ func groupRequest(code remoting.RequestCode, body string) *remoting.Command {
 	return r
 }
 
-// Groups are set up, shown, changed and deleted by tools.
+// Tools can create, describe, update and delete groups.
 func TestGroupsMadeByTools(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -79,7 +79,7 @@ func TestGroupsMadeByTools(t *testing.T) {
 	}
 }
 
-// What is set on a group acts: on pulls, on where new groups start, and on whether members are told.
+// Group settings affect pulls, the start offset of new groups, and member notifications.
 func TestGroupSettingsAct(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -115,7 +115,7 @@ func TestGroupSettingsAct(t *testing.T) {
 
 	query := remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", "cg").Field("topic", "T").Field("queueId", "0")
 	wantCode(t, c.call(query), remoting.Success)
-	set(`,"consumeFromMinEnable":false,"notifyConsumerIdsChangedEnable":false`) // mqadmin says so unless it is told otherwise
+	set(`,"consumeFromMinEnable":false,"notifyConsumerIdsChangedEnable":false`) // mqadmin's defaults
 	wantCode(t, c.call(query), remoting.Success)
 	no := "false"
 	must.OK(t, controller.AlterGroup(t.Context(), n, controller.ConfigChange{Name: "cg", Ops: []controller.ConfigOp{{Name: controller.FromMinEnable, Value: &no}}}))
@@ -129,7 +129,8 @@ func TestGroupSettingsAct(t *testing.T) {
 	}
 }
 
-// TestGroupsThatNobodySetUp: with autoCreateSubscriptionGroup=false only they consume that were set up or were there before.
+// TestGroupAutoCreationDisabled checks that with autoCreateSubscriptionGroup=false, only explicitly created or existing
+// groups can consume.
 func TestGroupsThatNobodySetUp(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.TraceOn = false })
 	n.topic("T", 1)
@@ -150,7 +151,7 @@ func TestGroupsThatNobodySetUp(t *testing.T) {
 		return c.call(pullRequest("T", 0, 0, with("consumerGroup", group)))
 	}
 	refused := pull("new")
-	if wantCode(t, refused, remoting.SubscriptionGroupNotExist); !strings.Contains(refused.Remark, "groups are not created by their consumers (rocketmq.auto.create.groups.enable)") {
+	if wantCode(t, refused, remoting.SubscriptionGroupNotExist); !strings.Contains(refused.Remark, "group auto-creation is disabled (rocketmq.auto.create.groups.enable)") {
 		t.Error(refused.Remark)
 	}
 	wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"new"}`)), remoting.Success)

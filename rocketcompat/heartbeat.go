@@ -11,9 +11,9 @@ import (
 // maxGroupsPerClient bounds the groups that one heartbeat may name; real clients name a handful.
 const maxGroupsPerClient = 1000
 
-// heartbeat serves HEART_BEAT (class ClientManageProcessor). The version in the answer's header is what clients remember
-// of the broker. The fields announce heartbeats of version 2, in which a client leaves its subscriptions out as long as the
-// answer does not ask for them.
+// heartbeat serves HEART_BEAT (class ClientManageProcessor). Clients record the version in the response header as the
+// broker's version. The response fields advertise version 2 heartbeats, in which a client omits its subscriptions until
+// a response requests them.
 func heartbeat(ctx context.Context, r *request) *remoting.Command {
 	beat, err := remoting.DecodeHeartbeat(r.Body)
 	if err != nil {
@@ -28,12 +28,12 @@ func heartbeat(ctx context.Context, r *request) *remoting.Command {
 	return r.ok().BoolField("IS_SUPPORT_HEART_BEAT_V2", true).BoolField("IS_SUB_CHANGE", again)
 }
 
-// Heartbeat takes in a client's groups and subscriptions (code 34), tells the members of groups that changed, and creates
-// the retry topics that consumers are about to look for, whether or not clients may create topics. That a retry topic
-// could not be created is logged and no failure: the next heartbeat tries again.
+// Heartbeat registers a client's groups and subscriptions (code 34), notifies the members of changed groups, and
+// creates the consumers' retry topics, even if topic auto-creation is disabled. Failure to create a retry topic is only
+// logged; the next heartbeat tries again.
 //
-// It returns whether the client should send its subscriptions with the next heartbeat: it left them out of this one, as
-// clients of version 2 do while nothing changes, but here they are not known.
+// It returns whether the client must send its subscriptions in the next heartbeat. That is the case if a version 2
+// client omitted them as unchanged, but this node does not have them.
 func (f *Front) Heartbeat(ctx context.Context, s Session, info ClientInfo, beat *remoting.Heartbeat) (again bool, err error) {
 	if err := checkHeartbeat(beat); err != nil {
 		return false, err
@@ -48,20 +48,20 @@ func (f *Front) Heartbeat(ctx context.Context, s Session, info ClientInfo, beat 
 	for _, consumer := range beat.Consumers {
 		settings := groupSettings(f.cluster.Image(), consumer.Group, f.brokerOf(s))
 		if _, err := f.ensureGroupTopic(ctx, retryTopic(consumer.Group), settings.RetryQueues); err != nil {
-			f.log.Warn("the retry topic of a group could not be created", "group", consumer.Group, "reason", err)
+			f.log.Warn("failed to create retry topic", "group", consumer.Group, "reason", err)
 		}
 	}
 	return again, nil
 }
 
-// tell notifies the members of groups that changed.
+// notifyChanges notifies the members of groups that changed.
 func (f *Front) tell(told []changed) {
 	for _, t := range told {
 		f.notices.tell(t)
 	}
 }
 
-// notify tells the members of a group that want to be told.
+// notify notifies a group's members, except on brokers where notifications are disabled.
 func (f *Front) notify(t changed) {
 	configs := groupConfigs(f.cluster.Image(), t.group)
 	t.members = slices.DeleteFunc(t.members, func(s Session) bool {
@@ -71,7 +71,8 @@ func (f *Front) notify(t changed) {
 	tell([]changed{t})
 }
 
-// brokerOf is the name of the broker to which a client is connected; "" if its port is no broker's own.
+// brokerOf returns the name of the broker to which a client is connected, or "" if its port is not dedicated to a
+// broker.
 func (f *Front) brokerOf(s Session) string {
 	shard, ok := f.cluster.Image().Shard(f.shardOf(s.ListenerName()))
 	if !ok {
@@ -80,10 +81,10 @@ func (f *Front) brokerOf(s Session) string {
 	return shard.Name
 }
 
-// maxClientID bounds a client's name for itself: address, instance and unit.
+// maxClientID limits the length of a client id, which consists of address, instance and unit.
 const maxClientID = 1024
 
-// maxHeartbeatBytes bounds what is kept of one client: names, topics and expressions.
+// maxHeartbeatBytes limits the state stored per client: names, topics and expressions.
 const maxHeartbeatBytes = 256 << 10
 
 func checkHeartbeat(beat *remoting.Heartbeat) error {
@@ -125,10 +126,10 @@ func unregister(r *request) *remoting.Command {
 	return r.ok()
 }
 
-// Unregister takes a client out of a producer and a consumer group (code 35); empty names mean none.
+// Unregister removes a client from a producer group and a consumer group (code 35). Empty names are ignored.
 func (f *Front) Unregister(s Session, producers, consumers string) {
 	f.tell(f.clients.leave(s, producers, consumers))
 }
 
-// Gone forgets a client whose connection has ended, and tells the members of its groups at once.
+// Disconnected removes a client whose connection has closed, and immediately notifies the members of its groups.
 func (f *Front) Gone(s Session) { f.tell(f.clients.gone(s)) }

@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestPullsSeeCommittedMessages: RocketMQ's consumers wait for open transactions of Kafka's producers, pass over aborted ones, and are told of no
-// offset that they can't read.
+// TestPullsSeeCommittedMessages checks that RocketMQ consumers wait for open Kafka transactions, skip aborted ones, and
+// are never given an offset that they cannot read.
 func TestPullsSeeCommittedMessages(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -49,12 +49,12 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 
 	waiting := dial(t, n.broker(), remoting.EncodingJSON)
 	held := waiting.start(pullRequest("T", 0, 1, with("sysFlag", "6"), with("suspendTimeoutMillis", "300000")))
-	end(8, true)  // 4, behind a transaction that is still open: nobody sees it yet
+	end(8, true)  // 4: after an open transaction, so not visible yet
 	end(7, false) // 5
 	if answer := waiting.answer(held); remoting.ResponseCode(answer.Code) != remoting.Success {
 		t.Errorf("a pull that waited for the end: %v %s", remoting.ResponseCode(answer.Code), answer.Remark)
 	}
 	pulled(1, remoting.Success, 6, 6)
-	pulled(4, remoting.PullRetryImmediately, 6, 6) // nothing but the ends of transactions, which the consumer passes at once
+	pulled(4, remoting.PullRetryImmediately, 6, 6) // only transaction markers, which the consumer skips
 	pulled(6, remoting.PullNotFound, 6, 6)
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// What a name server keeps for tools: KV configs, and which brokers take no more messages. It is stored like the offsets of a group called
-// kvSlot: in the shard that coordinates it, whose leader answers for it. What of it stands in routes, route_notes.go brings to all nodes.
+// Name server state for tools: KV configs and the brokers that are closed for writes. It is stored like the offsets of
+// a group named kvSlot, on that group's coordinator shard, whose leader serves it. route_config.go distributes the
+// parts that affect routes to all nodes.
 
 const (
 	kvSlot    = "rocketmq.kv"
-	kvRecords = "rocketmq.kv/"     // namespace, NUL, key follow
-	closed    = "rocketmq.closed/" // a broker's name follows
+	kvRecords = "rocketmq.kv/"     // followed by namespace, NUL and key
+	closed    = "rocketmq.closed/" // followed by a broker name
 )
 
 // orderNamespace holds the configs of order topics, "broker:queues;…" by topic (NamesrvUtil.NAMESPACE_ORDER_TOPIC_CONFIG).
@@ -35,7 +36,7 @@ func (k kvKey) record() string { return kvRecords + k.namespace + "\x00" + k.key
 func (k kvKey) check() error {
 	for _, name := range []string{k.namespace, k.key} {
 		if name == "" || len(name) > maxKVName || strings.ContainsRune(name, 0) {
-			return refuse(remoting.InvalidParameter, "KV config %q of namespace %q: names have 1 to %d bytes, and no NUL among them",
+			return refuse(remoting.InvalidParameter, "invalid KV config %q of namespace %q: names must have 1 to %d bytes and contain no NUL",
 				clip(k.key), clip(k.namespace), maxKVName)
 		}
 	}
@@ -46,14 +47,14 @@ func kvKeyOf(fields *remoting.FieldReader) kvKey {
 	return kvKey{fields.String("namespace"), fields.String("key")}
 }
 
-// ofKVs is the broker that keeps all of this.
+// ofKVs returns the broker that stores the name server state.
 func ofKVs(r *request) (Endpoint, string) {
 	via := r.via()
 	via.Shard = r.front.cluster.Image().Slot(kvSlot)
 	return via, ""
 }
 
-// putKV serves PUT_KV_CONFIG (class DefaultRequestProcessor of the name server, as all of these).
+// putKV serves PUT_KV_CONFIG (the name server's class DefaultRequestProcessor, like the other requests in this file).
 func putKV(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	k, value := kvKeyOf(fields), fields.String("value")
@@ -64,7 +65,7 @@ func putKV(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if value == "" || len(value) > maxKVValue {
-		return r.failure(refuse(remoting.InvalidParameter, "KV config %q: a value of %d bytes, there can be 1 to %d", k.key, len(value), maxKVValue))
+		return r.failure(refuse(remoting.InvalidParameter, "KV config %q: the value has %d bytes; it must have 1 to %d", k.key, len(value), maxKVValue))
 	}
 	store, err := r.front.coordinator(kvSlot)
 	if err != nil {
@@ -102,7 +103,7 @@ func getKV(ctx context.Context, r *request) *remoting.Command {
 	return r.ok().Field("value", string(value))
 }
 
-// deleteKV serves DELETE_KV_CONFIG. A config that does not exist is no error.
+// deleteKV serves DELETE_KV_CONFIG. Deleting an unknown config is not an error.
 func deleteKV(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	k := kvKeyOf(fields)
@@ -140,7 +141,7 @@ func listKVs(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(remoting.KVTable{Table: table}), err)
 }
 
-// currentKVs is the store of KV configs, with all that was set before the call.
+// currentKVs returns the store of KV configs, after it has applied every change made before the call.
 func (f *Front) currentKVs(ctx context.Context) (*rocketcore.Store, error) {
 	store, err := f.coordinator(kvSlot)
 	if err != nil {

@@ -8,11 +8,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Members of Kafka's share groups are lent records as consumers that pop are, of the same group if it has the same name. So the Kafka front leaves to
-// this one what concerns both: where a group begins, how far it has come, and its dead letters.
+// Members of Kafka share groups lease records in the same way as POP consumers, and a share group and a POP group with
+// the same name are one group. The Kafka front therefore delegates the common parts to this front: start offsets,
+// offset commits and dead letters.
 
-// LentFrom returns where a group begins in each queue of which it was lent nothing yet. First is asked where it has committed nothing. Before, it brings
-// what was lent and what was committed into line.
+// LeaseStartOffsets returns a group's start offset for each queue in which it has not leased any records. first is
+// called for queues without a committed offset. Leases are reconciled with committed offsets beforehand.
 func (f *Front) LentFrom(
 	ctx context.Context, group string, queues []message.Queue, first func(message.Queue) (int64, error),
 ) (map[message.Queue]message.Offset, error) {
@@ -41,7 +42,7 @@ func (f *Front) LentFrom(
 	return begin, nil
 }
 
-// placeOf finds a queue that this node leads.
+// resolveQueue finds a queue that this node leads.
 func (f *Front) placeOf(img *image.Image, q message.Queue) (place, error) {
 	t, ok := img.TopicByID(image.UUID(q.Topic))
 	if !ok || int(q.Number) >= len(t.Queues) {
@@ -58,21 +59,21 @@ func (f *Front) placeOf(img *image.Image, q message.Queue) (place, error) {
 	return place{t, s, store, q}, nil
 }
 
-// CommitLent commits how far a group has settled a queue. It does not wait.
+// CommitAcknowledged commits the offset up to which a group has acknowledged a queue. It does not wait.
 func (f *Front) CommitLent(group string, q message.Queue) {
 	if at, err := f.placeOf(f.cluster.Image(), q); err == nil {
 		f.commitLent(&at, group)
 	}
 }
 
-// MoveSpent stores records as the group's dead letters that are not delivered any more.
+// DeadLetter moves records that will not be delivered again to the group's dead-letter topic.
 func (f *Front) MoveSpent(ctx context.Context, group string, q message.Queue, spent []rocketcore.SpentRecord) {
 	if len(spent) == 0 {
 		return
 	}
 	at, err := f.placeOf(f.cluster.Image(), q)
 	if err != nil {
-		return // who leads it now sees to them
+		return // the current leader will move them
 	}
 	queueID := int32(0)
 	for id, n := range at.topic.OnShard(at.shard.ID) {

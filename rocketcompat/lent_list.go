@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// listLent serves DUOLOG_LIST_LENT: what the members of a group, or of all, have of a broker's messages and have not acknowledged.
+// listLeases serves DUOLOG_LIST_LENT: a broker's in-flight messages, for one group or for all.
 func listLent(r *request) *remoting.Command {
 	fields := r.Reader()
 	broker, group := fields.OptionalString("bname"), fields.OptionalString("group")

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// place is the queue that a request means, with all that it belongs to.
+// resolvedQueue is a queue with its topic, shard and store.
 type place struct {
 	topic *image.Topic
 	shard *image.Shard
@@ -18,7 +18,7 @@ type place struct {
 	queue message.Queue
 }
 
-// topic finds a topic by its own name or its alias, or says why not, with the nearest name where one is near.
+// topic finds a topic by name or alias. The error suggests a similar name if there is one.
 func (f *Front) topic(img *image.Image, name string) (*image.Topic, error) {
 	if t, ok := f.resolve(img, name); ok {
 		return t, nil
@@ -34,8 +34,8 @@ func (f *Front) topic(img *image.Image, name string) (*image.Topic, error) {
 	return nil, refuse(remoting.TopicNotExist, "%s", sentence)
 }
 
-// shard returns the shard that a request means: by the broker's name if the request has one that is known, else by the port at which it
-// came in.
+// shard returns a request's target shard: by broker name if the request has a known one, otherwise by the port on which
+// it arrived.
 func (f *Front) shard(img *image.Image, via Endpoint, broker string) (*image.Shard, error) {
 	if broker != "" {
 		if s, ok := img.ShardByName(broker); ok {
@@ -55,7 +55,8 @@ func (f *Front) shard(img *image.Image, via Endpoint, broker string) (*image.Sha
 	return nil, refuse(remoting.ServiceNotAvailable, "this node leads no broker; refresh routes")
 }
 
-// leads reports whether this node leads a shard. Until a leader was ever reported, it is the node with the first replica.
+// leads reports whether this node leads a shard. Until a leader is reported, the node of the first replica counts as
+// the leader.
 func (f *Front) leads(s *image.Shard) bool { return leaderOf(s) == f.cluster.NodeID() }
 
 func leaderOf(s *image.Shard) image.NodeID {
@@ -65,7 +66,7 @@ func leaderOf(s *image.Shard) image.NodeID {
 	return s.Leader
 }
 
-// storeOf returns this node's replica of a shard, if it may serve it.
+// storeOf returns this node's replica of a shard, or an error unless this node leads it.
 func (f *Front) storeOf(img *image.Image, s *image.Shard) (*rocketcore.Store, error) {
 	store, ok := f.cluster.Store(s.ID)
 	if !ok || !f.leads(s) {
@@ -75,7 +76,8 @@ func (f *Front) storeOf(img *image.Image, s *image.Shard) (*rocketcore.Store, er
 	return store, nil
 }
 
-// led returns the shard that a request means, and its store, if this node leads it. Broker is "" if the request names none.
+// led returns a request's target shard and its store, or an error unless this node leads it. broker is "" if the
+// request names none.
 func (f *Front) led(img *image.Image, via Endpoint, broker string) (*image.Shard, *rocketcore.Store, error) {
 	s, err := f.shard(img, via, broker)
 	if err != nil {
@@ -85,7 +87,7 @@ func (f *Front) led(img *image.Image, via Endpoint, broker string) (*image.Shard
 	return s, store, err
 }
 
-// find returns a queue of a topic on the shard that a request means, if this node leads it.
+// find resolves a queue of a topic on a request's target shard, which this node must lead.
 func (f *Front) find(img *image.Image, via Endpoint, topic, broker string, queueID int32) (place, error) {
 	t, err := f.topic(img, topic)
 	if err != nil {
@@ -106,7 +108,8 @@ func (f *Front) find(img *image.Image, via Endpoint, topic, broker string, queue
 	return place{t, s, store, message.Queue{Topic: message.TopicID(t.ID), Number: number}}, nil
 }
 
-// noQueue says that a topic has no queue of this number on a broker. Producers take a topic that is not there at all to another broker.
+// noQueue returns the error for an unknown queue id on a broker. If the broker lacks the topic entirely, the code makes
+// producers retry on another broker.
 func noQueue(t *image.Topic, s *image.Shard, queueID int32) error {
 	if !controller.ServedOn(t, s) {
 		return refuse(remoting.TopicNotExist, "topic %q is not on broker %q; refresh routes", t.Name, s.Name)

@@ -8,7 +8,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// lockNode is this node as its queue locks see it.
+// lockNode implements lockHost for this node.
 type lockNode struct {
 	*Front
 	LockKeeper
@@ -28,5 +28,5 @@ func (n lockNode) coordinates(group string) image.ShardID { return n.cluster.Ima
 type noLocks struct{}
 
 func (noLocks) AskLocks(context.Context, string, *group.LockRequest) ([]group.QueueLock, error) {
-	return nil, refuse(remoting.SystemError, "this node has no coordinators of groups, which keep queue locks")
+	return nil, refuse(remoting.SystemError, "queue locks are unavailable: this node has no group coordinators")
 }

@@ -10,11 +10,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// lockWait bounds the storing of a lock; clients give up after one to three seconds.
+// lockWait is the timeout for persisting a lock. Clients time out after one to three seconds.
 const lockWait = 3 * time.Second
 
-// lockQueues serves LOCK_BATCH_MQ (class AdminBrokerProcessor): it gives a client of a group those queues that no other one has, until
-// LockExpiry has passed without asking again. Queues that don't exist, or that are led elsewhere, are left out.
+// lockQueues serves LOCK_BATCH_MQ (class AdminBrokerProcessor): it grants a client the queues that no other member of
+// its group holds. A lock expires after LockExpiry unless it is renewed. Queues that do not exist or are led by another
+// node are omitted.
 func lockQueues(ctx context.Context, r *request) *remoting.Command {
 	locked := []remoting.MessageQueue{}
 	err := r.eachLocked(ctx, func(ctx context.Context, p *locksAsked) error {
@@ -36,20 +37,20 @@ func lockQueues(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(remoting.LockedQueues{Queues: locked}), err)
 }
 
-// unlockQueues serves UNLOCK_BATCH_MQ: it takes a client's locks back, before their time is over.
+// unlockQueues serves UNLOCK_BATCH_MQ: it releases a client's locks before they expire.
 func unlockQueues(ctx context.Context, r *request) *remoting.Command {
 	return r.done(r.eachLocked(ctx, func(ctx context.Context, p *locksAsked) error {
 		return r.front.locks.unlock(ctx, p.locks, p.group, p.ids, p.holder)
 	}))
 }
 
-// locksAsked is what a request about locks asks of one shard.
+// shardLockRequest is the part of a lock request that concerns one shard.
 type locksAsked struct {
 	store  *rocketcore.Store
 	locks  *shardLocks
 	group  string
 	holder holder
-	names  []remoting.MessageQueue // as the client spells them
+	names  []remoting.MessageQueue // as named by the client
 	ids    []message.Queue
 }
 
@@ -63,7 +64,7 @@ func (r *request) eachLocked(ctx context.Context, do func(context.Context, *lock
 		return err
 	}
 	if n := len(asked.ClientID); n == 0 || n > maxClientID {
-		return refuse(remoting.InvalidParameter, "lock request with a client id of %d bytes, there can be 1 to %d", n, maxClientID)
+		return refuse(remoting.InvalidParameter, "lock request has a client id of %d bytes; it must have 1 to %d", n, maxClientID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
@@ -95,7 +96,8 @@ func (r *request) eachLocked(ctx context.Context, do func(context.Context, *lock
 	return nil
 }
 
-// holder is the connection that a lock is for. A client that came to another node comes here with its next routes: its name has to do.
+// holder returns the session that owns a lock. It is nil for a forwarded request: that client will connect here after
+// its next route refresh, so only its id identifies it.
 func (r *request) holder() Session {
 	if r.forwarded != nil {
 		return nil

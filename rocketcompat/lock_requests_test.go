@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// lockRequest asks for the locks of queues of T, or gives them up, as Java writes it.
+// lockRequest builds a request to lock or unlock queues of T, encoded as Java does.
 func lockRequest(code remoting.RequestCode, client, group string, queues ...int) *remoting.Command {
 	r := remoting.NewRequest(code)
 	r.Body = fmt.Appendf(nil, `{"clientId":%q,"consumerGroup":%q,"mqSet":[`, client, group)
@@ -24,7 +24,7 @@ func lockRequest(code remoting.RequestCode, client, group string, queues ...int)
 	return r
 }
 
-// locked are the queues that an answer grants.
+// locked returns the queues that a response grants.
 func locked(t *testing.T, answer *remoting.Command) []int {
 	t.Helper()
 	wantCode(t, answer, remoting.Success)
@@ -51,7 +51,7 @@ func wantLocked(t *testing.T, answer *remoting.Command, want ...int) {
 	}
 }
 
-// A queue has one holder: other clients wait for it to be unlocked, also after a restart of the node.
+// A queue has one lock holder. Other clients must wait for it to be unlocked, even after a node restart.
 func TestQueueLocks(t *testing.T) {
 	disk := vfs.NewMemory()
 	n := openNode(t, disk, nil)
@@ -77,7 +77,7 @@ func TestQueueLocks(t *testing.T) {
 	wantLocked(t, a.call(lockRequest(remoting.LockBatchMQ, "a@1", "g", 1)), 1)
 }
 
-// A client of version 2 leaves its subscriptions out while nothing changes, and is asked for them where they are not known.
+// A version 2 client omits unchanged subscriptions, and a node that does not have them requests them.
 func TestHeartbeatsWithoutSubscriptions(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)

@@ -12,7 +12,8 @@ import (
 // sweepWait bounds the wait for the coordinator of one group.
 const sweepWait = time.Second
 
-// sweep gives up locks whose time is over and of which nobody has spoken since, those of members among them that went together with an earlier leader.
+// sweep releases expired locks that no request has touched since, including those of members that disappeared together
+// with a previous leader.
 func (l *locks) sweep(ctx context.Context) {
 	for id, store := range l.home.replicas {
 		if _, leads := store.Leadership(); !leads {
@@ -20,24 +21,24 @@ func (l *locks) sweep(ctx context.Context) {
 		}
 		s, err := l.of(ctx, id, store)
 		if err != nil {
-			continue // another leadership, or none
+			continue // leadership changed or was lost
 		}
 		for name := range l.unsettled(s) {
 			short, cancel := context.WithTimeout(ctx, sweepWait)
-			_ = l.unlock(short, s, name, nil, holder{}) // what fails is done by the next sweep
+			_ = l.unlock(short, s, name, nil, holder{}) // the next sweep retries on failure
 			cancel()
 		}
 	}
 }
 
-// unsettled are the groups whose locks in a shard are not as the coordinator has them, or have ended, or were not read yet. What this node's replicas say of
-// that may be a little old, which makes some work and no harm.
+// groupsToSweep returns the groups whose locks in a shard differ from the coordinator's, have expired, or have not been
+// loaded. This node's replicas may be slightly stale, which causes extra work but no harm.
 func (l *locks) unsettled(s *shardLocks) map[string]bool {
 	names, kept, here := map[string]bool{}, map[string]bool{}, map[image.ShardID]bool{}
 	for shard, replica := range l.home.replicas {
 		here[shard] = true
 		prefix := group.LocksPrefix(int32(s.id))
-		_ = replica.States(prefix, func(key string, _ []byte) error { // it fails only with an error of ours
+		_ = replica.States(prefix, func(key string, _ []byte) error { // fails only if the callback does
 			name := strings.TrimPrefix(key, prefix)
 			names[name], kept[name] = true, true
 			return nil
@@ -55,7 +56,7 @@ func (l *locks) unsettled(s *shardLocks) map[string]bool {
 			continue
 		}
 		if !old && len(g.table) > 0 && !kept[name] && here[l.home.coordinates(name)] {
-			g.unsure = true // the group was deleted while a member that had left could still come back
+			g.unsure = true // the group was deleted while a departed member could still return
 		}
 		if delete(names, name); g.unsure || g.old && !old || len(g.table.unexpired(now)) < len(g.table) {
 			names[name] = true

@@ -9,29 +9,29 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A lockTable is who may consume which of a shard's queues orderly, in one group: at most one client per queue. It reads
-// no clock and stores nothing; its owner passes the time in and keeps what it says.
+// A lockTable holds one group's queue locks on a shard, for orderly consumption: at most one client per queue. It does
+// not read the clock or persist anything; its owner passes in the time and persists the results.
 //
-// A lock is for a client id and the connection by which that client asked, since two clients may call themselves the same:
-// while the one's connection lives, the other is another client. When it is gone the id alone counts, so that a client
-// that reconnects goes on.
+// A lock belongs to a client id and the connection that requested it, because two clients can have the same id. While
+// that connection is open, a request on another connection counts as a different client. After it closes, the id alone
+// is enough, so that a client keeps its locks across a reconnect.
 type lockTable map[message.Queue]queueLock
 
-// queueLock is one lock. Until is extended with every renewal; it is not stored, so that a renewal costs nothing: a table
-// that was read anew gives everyone a whole term more.
+// queueLock is one lock. Every renewal extends until, which is not persisted so that renewals are free. A reloaded
+// table gives every lock a full new term.
 type queueLock struct {
 	client  string
-	session Session // nil: not known, the lock was read from the coordinator
+	session Session // nil if unknown because the lock was loaded from the coordinator
 	until   time.Time
 }
 
-// holder is who asks.
+// holder identifies the client that requests a lock.
 type holder struct {
 	client  string
 	session Session
 }
 
-// free says whether a queue can be given to h. lives tells whether a connection is still there.
+// free reports whether a queue can be granted to h. connected reports whether a session is still open.
 func (t lockTable) free(q message.Queue, h holder, now time.Time, lives func(Session) bool) bool {
 	l, held := t[q]
 	switch {
@@ -43,8 +43,8 @@ func (t lockTable) free(q message.Queue, h holder, now time.Time, lives func(Ses
 	return l.session == nil || l.session == h.session || !lives(l.session)
 }
 
-// take gives h those of the queues that are free or its own. It returns them, the table after that, and whether it differs
-// in what is stored.
+// take grants h the queues that are free or already its own. It returns them, the resulting table, and whether the
+// persisted part of the table changed.
 func (t lockTable) take(queues []message.Queue, h holder, now time.Time, term time.Duration, lives func(Session) bool) (granted []message.Queue, next lockTable, changed bool) {
 	next = t.unexpired(now)
 	changed = len(next) != len(t)
@@ -59,7 +59,7 @@ func (t lockTable) take(queues []message.Queue, h holder, now time.Time, term ti
 	return granted, next, changed
 }
 
-// release takes from h those of the queues that it holds.
+// release releases the given queues if h holds them.
 func (t lockTable) release(queues []message.Queue, h holder, now time.Time, lives func(Session) bool) (next lockTable, changed bool) {
 	next = t.unexpired(now)
 	for _, q := range queues {
@@ -70,7 +70,7 @@ func (t lockTable) release(queues []message.Queue, h holder, now time.Time, live
 	return next, len(next) != len(t)
 }
 
-// unexpired is a copy without the locks whose time is over.
+// unexpired returns a copy of the table without expired locks.
 func (t lockTable) unexpired(now time.Time) lockTable {
 	next := maps.Clone(t)
 	if next == nil {
@@ -80,7 +80,7 @@ func (t lockTable) unexpired(now time.Time) lockTable {
 	return next
 }
 
-// busy says whether anyone holds a lock.
+// busy reports whether any lock is held.
 func (t lockTable) busy(now time.Time) bool {
 	for _, l := range t {
 		if now.Before(l.until) {
@@ -90,14 +90,14 @@ func (t lockTable) busy(now time.Time) bool {
 	return false
 }
 
-// common are the locks that another table has, too.
+// common returns the locks that are in both tables.
 func (t lockTable) common(other lockTable) lockTable {
 	both := maps.Clone(t)
 	maps.DeleteFunc(both, func(q message.Queue, l queueLock) bool { return other[q].client != l.client })
 	return both
 }
 
-// list is the table as it is kept, in the order of the queues.
+// list returns the table in its persisted form, sorted by queue.
 func (t lockTable) list() []group.QueueLock {
 	list := make([]group.QueueLock, 0, len(t))
 	for _, q := range slices.SortedFunc(maps.Keys(t), message.Queue.Compare) {
@@ -106,7 +106,7 @@ func (t lockTable) list() []group.QueueLock {
 	return list
 }
 
-// tableOf makes a table of what was kept. All locks are valid until then.
+// tableOf builds a table from persisted locks, all valid until the given time.
 func tableOf(kept []group.QueueLock, until time.Time) lockTable {
 	t := make(lockTable, len(kept))
 	for _, l := range kept {

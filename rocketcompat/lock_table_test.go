@@ -10,7 +10,7 @@ import (
 
 func lockQueue(n int32) message.Queue { return message.Queue{Topic: message.TopicID{7}, Number: n} }
 
-// Steps against one table, one minute's term each.
+// Runs a sequence of steps against one table, with a lock term of one minute.
 func TestLockTable(t *testing.T) {
 	one, two, other := &fakeSession{name: "one"}, &fakeSession{name: "two"}, &fakeSession{name: "other"}
 	dead := map[Session]bool{}
@@ -21,24 +21,24 @@ func TestLockTable(t *testing.T) {
 		what    string
 		after   time.Duration
 		die     Session
-		who     holder
+		caller  holder
 		release bool
 		queues  []int32
-		granted []int32 // of a lock
-		changed bool    // in what is stored
+		granted []int32 // expected result of a lock step
+		changed bool    // the persisted state changed
 	}{
-		{what: "a takes two", who: a, queues: []int32{0, 1}, granted: []int32{0, 1}, changed: true},
-		{what: "a renews", who: a, queues: []int32{0, 1}, granted: []int32{0, 1}},
-		{what: "b gets what is left", who: b, queues: []int32{1, 2}, granted: []int32{2}, changed: true},
-		{what: "b can't release what is a's", who: b, release: true, queues: []int32{0, 1}},
-		{what: "who is called like a is not a", who: twin, queues: []int32{0}},
-		{what: "a reconnects", die: one, who: again, queues: []int32{0}, granted: []int32{0}},
-		{what: "b waits a's time", after: 59 * time.Second, who: b, queues: []int32{0, 2}, granted: []int32{2}},
-		{what: "what a did not renew is free", after: time.Second, who: b, queues: []int32{1}, granted: []int32{1}, changed: true},
-		{what: "so is the rest", who: b, queues: []int32{0}, granted: []int32{0}, changed: true},
-		{what: "b releases", who: b, release: true, queues: []int32{0, 1, 2}, changed: true},
-		{what: "a takes over", who: again, queues: []int32{2}, granted: []int32{2}, changed: true},
-		{what: "time alone changes what is stored", after: time.Hour, who: b, release: true, changed: true},
+		{what: "a takes two", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}, changed: true},
+		{what: "a renews", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}},
+		{what: "b gets what is left", caller: b, queues: []int32{1, 2}, granted: []int32{2}, changed: true},
+		{what: "b can't release what is a's", caller: b, release: true, queues: []int32{0, 1}},
+		{what: "who is called like a is not a", caller: twin, queues: []int32{0}},
+		{what: "a reconnects", die: one, caller: again, queues: []int32{0}, granted: []int32{0}},
+		{what: "b waits a's time", after: 59 * time.Second, caller: b, queues: []int32{0, 2}, granted: []int32{2}},
+		{what: "what a did not renew is free", after: time.Second, caller: b, queues: []int32{1}, granted: []int32{1}, changed: true},
+		{what: "so is the rest", caller: b, queues: []int32{0}, granted: []int32{0}, changed: true},
+		{what: "b releases", caller: b, release: true, queues: []int32{0, 1, 2}, changed: true},
+		{what: "a takes over", caller: again, queues: []int32{2}, granted: []int32{2}, changed: true},
+		{what: "time alone changes what is stored", after: time.Hour, caller: b, release: true, changed: true},
 	}
 	for _, step := range steps {
 		now = now.Add(step.after)
@@ -52,10 +52,10 @@ func TestLockTable(t *testing.T) {
 		var granted []int32
 		var changed bool
 		if step.release {
-			table, changed = table.release(queues, step.who, now, lives)
+			table, changed = table.release(queues, step.caller, now, lives)
 		} else {
 			var got []message.Queue
-			got, table, changed = table.take(queues, step.who, now, time.Minute, lives)
+			got, table, changed = table.take(queues, step.caller, now, time.Minute, lives)
 			for _, q := range got {
 				granted = append(granted, q.Number)
 			}

@@ -6,16 +6,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// waitForLock notes which queues members of a group were refused because others hold them. Clients ask again with their next
-// rebalance, up to 20 s later; so that a queue does not lie idle for so long, the group is told to balance as soon as one of
-// them is free: given back, or no longer asked for by a member that died or has let go of it silently, as
-// rocketmq-client-go's do.
+// lockWaiter records the queues that a group's members were denied because other members hold them. Clients retry only
+// at their next rebalance, up to 20 s later. To avoid leaving a queue idle that long, the group is told to rebalance as
+// soon as one of these queues is free: released, or expired because its holder died or dropped it silently, as
+// rocketmq-client-go does.
 type waitForLock struct {
 	queues map[message.Queue]struct{}
-	alarm  *time.Timer // when the first of their locks ends, if nobody renews it
+	alarm  *time.Timer // fires when the first of these locks expires
 }
 
-// refused adds queues to a group's wait.
+// waitFor adds denied queues to a group's lockWaiter.
 func (l *locks) refused(s *shardLocks, name string, queues []message.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,10 +27,10 @@ func (l *locks) refused(s *shardLocks, name string, queues []message.Queue) {
 	for _, q := range queues {
 		w.queues[q] = struct{}{}
 	}
-	w.alarm.Reset(s.left(name, w, l.now())) // at once, if one was given back meanwhile
+	w.alarm.Reset(s.left(name, w, l.now())) // fires immediately if a lock was released in the meantime
 }
 
-// freed tells a group if one of the queues that it waits for is free, and goes on waiting if none is.
+// freed notifies a group if one of the queues that it waits for is free, and otherwise resets the timer.
 func (l *locks) freed(s *shardLocks, name string) {
 	s.mu.Lock()
 	free := false
@@ -49,7 +49,7 @@ func (l *locks) freed(s *shardLocks, name string) {
 	}
 }
 
-// left is how long it takes until the first of the locks ends that a group waits for. Called under mu.
+// untilFirstExpiry returns the time until the first lock that a group waits for expires. The caller must hold mu.
 func (s *shardLocks) left(name string, w *waitForLock, now time.Time) time.Duration {
 	table := lockTable{}
 	if g := s.groups[name]; g != nil {
@@ -57,7 +57,7 @@ func (s *shardLocks) left(name string, w *waitForLock, now time.Time) time.Durat
 	}
 	first := now.Add(time.Hour)
 	for q := range w.queues {
-		if until := table[q].until; until.Before(first) { // zero, if nobody holds it
+		if until := table[q].until; until.Before(first) { // zero if the queue is not locked
 			first = until
 		}
 	}

@@ -13,42 +13,45 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// locks give the queues of orderly groups to their members (class RebalanceLockManager). The node that leads a queue's shard decides: all requests come
-// to it, and it alone hears who renews. The group's coordinator keeps what it decides before a client hears of it, so that neither a restart nor
-// another leader gives the queue to a second member; upstream forgets.
+// locks grants the queues of orderly groups to their members (class RebalanceLockManager). The leader of a queue's
+// shard decides, because it receives all requests and is the only node that sees renewals. The group's coordinator
+// persists each decision before the client learns of it, so that neither a restart nor a leader change grants the queue
+// to a second member. Apache RocketMQ does not persist locks.
 //
-// Two rules let a member go on without the coordinator, and alone:
-//   - A lock that stands in a table is one that the coordinator has, whatever is still on its way there. So it is renewed without a word.
-//   - The next leader gives every lock a whole term. Nothing is granted unless a majority of the shard's replicas has said, less than a third of
-//     a term ago, that this node leads.
+// Two invariants let a member keep exclusive access without the coordinator:
+//   - Every lock in a table is also stored by the coordinator, whatever updates are in flight. It can therefore be
+//     renewed locally.
+//   - A new leader gives every lock a full term. No lock is granted unless a majority of the shard's replicas confirmed
+//     this node's leadership less than a third of a term ago.
 type locks struct {
 	home lockHome
 	now  func() time.Time
-	// options say how long a lock holds, and how many a shard has.
+	// options supplies the lock expiry and the per-shard lock limit.
 	options func() *Options
 	live    func(Session) bool
-	tell    func(group string) // that it should balance again
+	tell    func(group string) // tells the group to rebalance
 
 	mu     sync.Mutex
 	shards map[image.ShardID]*shardLocks // guarded by mu
 }
 
-// lockHome is the node that locks are given on; a fake stands in for it in tests.
+// lockHost is the node on which locks are granted. Tests use a fake.
 type lockHome interface {
 	LockKeeper
 	// replicas yields the replicas of shards that this node has.
 	replicas(yield func(image.ShardID, lockStore) bool)
 	// coordinates returns the shard that coordinates a group.
 	coordinates(group string) image.ShardID
-	// oldNodes says that nodes may run which know nothing of coordinators. Below, awaitMetadata makes that certain.
+	// oldNodes reports whether older nodes, which do not store locks on coordinators, may be running. awaitMetadata
+	// brings that result up to date.
 	oldNodes() bool
 	awaitMetadata(ctx context.Context) error
 }
 
-// LockKeeper brings what is decided about queue locks to the coordinators of groups. Package broker implements it.
+// LockCoordinator sends queue lock decisions to group coordinators. Package broker implements it.
 type LockKeeper interface {
-	// AskLocks has a group's coordinator answer, whichever node that is on, and waits for one until ctx ends. After an error the coordinator may
-	// have heard the request, or hear it yet.
+	// RequestLocks sends a request to a group's coordinator, on any node, and waits for a coordinator until ctx is
+	// done. After an error, the request may have been applied or may still be applied.
 	AskLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error)
 }
 
@@ -61,29 +64,29 @@ type lockStore interface {
 	Coordinate(ctx context.Context, c *rocketcore.Change) error
 }
 
-// shardLocks are the locks of one shard's queues under one leadership.
+// shardLocks holds the locks of one shard's queues for one leader term.
 type shardLocks struct {
 	id         image.ShardID
 	store      lockStore
 	leadership uint64
 
-	mu     sync.Mutex // guards the rest; the table of clients is looked into under it
-	proven time.Time  // a majority has said since that this node leads
-	told   uint64     // numbers what coordinators are told
+	mu     sync.Mutex // guards the fields below; acquired before clients.mu
+	proven time.Time  // a majority confirmed leadership at or after this time
+	told   uint64     // sequence number of requests to coordinators
 	groups map[string]*groupLocks
 	waits  map[string]*waitForLock // by group
 	held   int                     // locks in all tables
 }
 
-// groupLocks are one group's. Turn holds a token while nobody changes the table; those who only renew don't take it. All but
-// turn is guarded by shardLocks.mu, and nobody without the token changes more of it than a lock's time.
+// groupLocks holds one group's locks. turn holds a token while no change is in progress; renewals do not take it. All
+// other fields are guarded by shardLocks.mu. Without the token, only a lock's expiry may be changed.
 type groupLocks struct {
 	turn    chan struct{}
-	changes int       // under way or waiting for their turn
-	table   lockTable // replaced, not changed, but for renewals
-	read    bool      // the table has all that the coordinator had
-	unsure  bool      // the coordinator may have locks that the table has not
-	old     bool      // the queues' shard may have a record of the group; see old_locks.go
+	changes int       // in progress or waiting for the token
+	table   lockTable // copy-on-write, except for renewals
+	read    bool      // the table has been loaded from the coordinator
+	unsure  bool      // the coordinator may have locks that are not in the table
+	old     bool      // the queues' shard may have a legacy record; see legacy_locks.go
 }
 
 func newLocks(home lockHome, options func() *Options, now func() time.Time, live func(Session) bool, tell func(group string)) *locks {
@@ -114,13 +117,14 @@ func (l *locks) of(ctx context.Context, id image.ShardID, store lockStore) (*sha
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s := l.shards[id]; s != nil && s.store == store && s.leadership >= leadership {
-		return s, nil // somebody was faster
+		return s, nil // another goroutine got there first
 	}
 	l.shards[id] = begun
 	return begun, nil
 }
 
-// prove returns when it is certain that this node still led the shard at some moment of the last while; 0: since the call.
+// confirmLeadership verifies that this node led the shard at some time within the last maxAge or, if maxAge is 0, after
+// the call began.
 func (l *locks) prove(ctx context.Context, s *shardLocks, while time.Duration) error {
 	begin := l.now()
 	s.mu.Lock()
@@ -133,7 +137,7 @@ func (l *locks) prove(ctx context.Context, s *shardLocks, while time.Duration) e
 		return err
 	}
 	if term, leads := s.store.Leadership(); !leads || term != s.leadership {
-		return rocketcore.ErrNotLeader // the barrier was another leader's
+		return rocketcore.ErrNotLeader // the barrier was served in another term
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,11 +147,12 @@ func (l *locks) prove(ctx context.Context, s *shardLocks, while time.Duration) e
 	return nil
 }
 
-// renewedWait bounds the wait for the coordinator of those who have renewed other locks by the same request: Java's clients give up after a second,
-// and would lose these, too.
+// renewedWait is the coordinator timeout for a request that has also renewed locks. Java clients time out after a
+// second and would then lose the renewed locks too.
 const renewedWait = 500 * time.Millisecond
 
-// lock gives h those of the queues that nobody else has. What it has already it keeps without the coordinator.
+// lock grants h the queues that no other client holds. Locks that h already holds are renewed without contacting the
+// coordinator.
 func (l *locks) lock(ctx context.Context, s *shardLocks, name string, queues []message.Queue, h holder) ([]message.Queue, error) {
 	term := l.options().LockExpiry
 	if err := l.prove(ctx, s, term/3); err != nil {
@@ -176,8 +181,8 @@ func (l *locks) lock(ctx context.Context, s *shardLocks, name string, queues []m
 	return has, nil
 }
 
-// renew extends the locks that h has, also those whose time is over as long as nobody else has got them. It returns them, and the queues that nobody is
-// known to have.
+// renew extends h's locks, including expired ones that no other client has acquired. It returns them, and the queues
+// with no known holder.
 func (s *shardLocks) renew(name string, queues []message.Queue, h holder, now time.Time, term time.Duration, lives func(Session) bool) (has, open []message.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,8 +225,8 @@ func (l *locks) unlock(ctx context.Context, s *shardLocks, name string, queues [
 	return err
 }
 
-// change decides on a group's next table, and has it kept before it counts. Until then, and for good if that fails, those locks hold that are in both
-// tables. They can be renewed meanwhile.
+// change computes a group's next table and persists it before it takes effect. Until then, and permanently if
+// persisting fails, only the locks in both tables are valid. Those can be renewed in the meantime.
 func (l *locks) change(ctx context.Context, s *shardLocks, name string, decide func(lockTable) (next lockTable, changed bool, err error)) error {
 	g := s.begin(name)
 	defer s.end(name, g)
@@ -263,7 +268,7 @@ func (l *locks) change(ctx context.Context, s *shardLocks, name string, decide f
 	return nil
 }
 
-// begin finds or makes a group's locks, for somebody who is about to change them.
+// begin finds or creates a group's locks and registers a pending change.
 func (s *shardLocks) begin(name string) *groupLocks {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -277,7 +282,7 @@ func (s *shardLocks) begin(name string) *groupLocks {
 	return g
 }
 
-// end forgets a group that has no locks, if nobody is about to give it some.
+// end finishes a change, and drops a group that has no locks and no pending changes.
 func (s *shardLocks) end(name string, g *groupLocks) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -286,14 +291,14 @@ func (s *shardLocks) end(name string, g *groupLocks) {
 	}
 }
 
-// replace puts another table in the place of a group's. Called under mu.
+// replace replaces a group's table. The caller must hold mu.
 func (s *shardLocks) replace(g *groupLocks, t lockTable) {
 	s.held += len(t) - len(g.table)
 	g.table = t
 }
 
-// read learns who has the locks of a group, once under each leadership. They hold for a whole term from then on: their members may have renewed them at
-// the leader before.
+// read loads a group's locks, once per leader term. They are valid for a full term from then, because their holders may
+// have renewed them on the previous leader.
 func (l *locks) read(ctx context.Context, s *shardLocks, name string, g *groupLocks) error {
 	if g.read {
 		return nil
@@ -313,7 +318,7 @@ func (l *locks) read(ctx context.Context, s *shardLocks, name string, g *groupLo
 	return nil
 }
 
-// keep has the coordinator keep a group's locks.
+// persist stores a group's locks on its coordinator.
 func (l *locks) keep(ctx context.Context, s *shardLocks, name string, g *groupLocks, t lockTable) error {
 	if l.home.oldNodes() {
 		return s.keepOld(ctx, name, t.list())
@@ -338,8 +343,8 @@ func (l *locks) ask(ctx context.Context, s *shardLocks, name string, r *group.Lo
 	return l.home.AskLocks(ctx, name, r)
 }
 
-// busy says whether a group holds any lock of a shard. Where nobody has asked for one under this leadership, this node's replica of the coordinator's shard
-// knows it well enough.
+// busy reports whether a group holds any lock on a shard. If no lock has been requested in this leader term, the local
+// replica of the coordinator's shard is accurate enough.
 func (l *locks) busy(ctx context.Context, id image.ShardID, store lockStore, name string) (bool, error) {
 	s, err := l.of(ctx, id, store)
 	if err != nil {

@@ -17,38 +17,38 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// lockWorld is a cluster in which orderly members work: three nodes, of which one leads the shard of their queues, and a coordinator on one of two others.
-// Everything that somebody waits for takes time, in which anything else may happen. So messages are lost or come late, and nodes that have been replaced, or
-// hang, go on without knowing it.
+// lockWorld simulates a cluster with orderly consumers: three nodes, one of which leads the queues' shard, and two more
+// nodes, one of which is the coordinator. Other events can occur during every wait, so messages are lost or delayed,
+// and deposed or stalled nodes keep running without noticing.
 type lockWorld struct {
 	random *rand.Rand
-	clock  atomic.Int64 // in ns; the locks' alarms read it too
-	depth  int          // of what happens while somebody waits
-	bad    string       // what must not be
+	clock  atomic.Int64 // in ns; also read by the locks' timers
+	depth  int          // nesting depth of events during waits
+	bad    string       // the first invariant violation
 
 	nodes        [3]*lockWorldNode
-	leader       int // that nodes[leader] leads the queues' shard is true
+	leader       int // index of the actual leader of the queues' shard
 	term         uint64
 	records      map[string]string // of that shard
-	upgraded     bool              // no old nodes may run any more
+	upgraded     bool              // no legacy nodes can be running
 	coordinators [2]*lockWorldCoordinator
 	coordinating int
-	groups       lockShard // the shard of the coordinators; its term is that of the one that really coordinates
-	late         []func()  // requests that are still on their way
+	groups       lockShard // the coordinators' shard; its term is that of the actual coordinator
+	late         []func()  // delayed requests
 	members      []*lockWorldMember
 
-	// Safeguards that a test may take away.
+	// Safeguards that a test can disable.
 	noOrder, noProof bool
 	number           uint64
 }
 
-// lockWorldNode has a replica of the queues' shard, and goes by what it knows.
+// lockWorldNode has a replica of the queues' shard and acts on its possibly stale state.
 type lockWorldNode struct {
 	w *lockWorld
 	lockShard
 	upgraded bool
 	locks    *locks
-	asking   uint64 // the term in which it waits for a coordinator, and serves others meanwhile; 0: it does not
+	asking   uint64 // term in which it is waiting for a coordinator while serving other requests; 0 if not waiting
 	hangs    bool
 }
 
@@ -57,16 +57,17 @@ type lockWorldCoordinator struct {
 	tables *group.LockTables // nil: not loaded
 }
 
-// lockWorldMember does what RocketMQ's consumers do.
+// lockWorldMember behaves like a RocketMQ orderly consumer.
 type lockWorldMember struct {
 	holder
-	node  int                 // to which it turns
-	until map[int32]time.Time // it may consume a queue
+	node  int                 // the node that it sends requests to
+	until map[int32]time.Time // until when it may consume each queue
 }
 
 const (
 	worldQueues = 3
-	// memberTerm is how long a member goes on with a queue after its lock was granted, and memberPatience how long it waits for an answer.
+	// memberTerm is how long a member consumes a queue after a lock is granted, and memberTimeout is its request
+	// timeout.
 	memberTerm, memberPatience = 30 * time.Second, 3 * time.Second
 )
 
@@ -92,7 +93,7 @@ func newLockWorld(seed uint64, upgraded bool) *lockWorld {
 
 func (w *lockWorld) now() time.Time { return time.Unix(0, w.clock.Load()) }
 
-// restart makes a node forget what it has in memory.
+// restart discards a node's in-memory state.
 func (w *lockWorld) restart(i int) {
 	o := DefaultOptions()
 	n := w.nodes[i]
@@ -102,7 +103,7 @@ func (w *lockWorld) restart(i int) {
 	}, func(string) {})
 }
 
-// elect lets another node lead the queues' shard. The one before does not know it.
+// elect makes another node the leader of the queues' shard. The previous leader is not informed.
 func (w *lockWorld) elect(i int) {
 	if w.nodes[i].hangs {
 		return
@@ -114,14 +115,14 @@ func (w *lockWorld) elect(i int) {
 
 func (w *lockWorld) leads(n *lockWorldNode) bool { return w.nodes[w.leader] == n && n.term == w.term }
 
-// coordinate lets another node coordinate. The one before does not know it.
+// coordinate makes another node the coordinator. The previous coordinator is not informed.
 func (w *lockWorld) coordinate(i int) {
 	w.groups.term++
 	w.coordinating = i
 	*w.coordinators[i] = lockWorldCoordinator{term: w.groups.term}
 }
 
-// wait lets time pass for somebody who waits.
+// wait lets other events occur during a blocking call.
 func (w *lockWorld) wait() {
 	if w.depth > 2 || w.random.IntN(3) > 0 {
 		return
@@ -137,7 +138,7 @@ func (w *lockWorld) wait() {
 	w.depth--
 }
 
-// event is something that happens.
+// event runs one random event.
 func (w *lockWorld) event() {
 	w.clock.Add(int64(time.Duration(w.random.IntN(4000)) * time.Millisecond))
 	switch n := w.random.IntN(100); {
@@ -149,7 +150,7 @@ func (w *lockWorld) event() {
 		}
 	case n < 8:
 		w.coordinate(w.random.IntN(len(w.coordinators)))
-	case n < 12: // a node hears who leads
+	case n < 12: // a node learns the current leader
 		if n := w.nodes[w.random.IntN(len(w.nodes))]; !w.leads(n) {
 			n.lost = true
 		}
@@ -158,14 +159,14 @@ func (w *lockWorld) event() {
 		arrive := w.late[i]
 		w.late = slices.Delete(w.late, i, i+1)
 		arrive()
-	case n < 18: // a node hears of the upgrade
+	case n < 18: // a node learns of the upgrade
 		w.upgraded = w.upgraded || w.random.IntN(4) == 0
 		w.nodes[w.random.IntN(len(w.nodes))].upgraded = w.upgraded
 	case n < 24:
 		if n := w.nodes[w.random.IntN(len(w.nodes))]; !n.lost && n.asking == 0 && !n.hangs {
 			n.locks.sweep(context.Background())
 		}
-	case n < 26: // a member is started anew under its name
+	case n < 26: // a member restarts with the same client id
 		m := w.members[w.random.IntN(len(w.members))]
 		m.session = &fakeSession{name: m.client}
 		clear(m.until)
@@ -175,7 +176,7 @@ func (w *lockWorld) event() {
 	w.check()
 }
 
-// check looks for queues that two members consume.
+// check detects queues that two members consume at once.
 func (w *lockWorld) check() {
 	for q := range int32(worldQueues) {
 		var by []string
@@ -190,7 +191,7 @@ func (w *lockWorld) check() {
 	}
 }
 
-// step asks for some queues, or gives one up.
+// step locks some queues or unlocks one.
 func (m *lockWorldMember) step(w *lockWorld) {
 	if w.random.IntN(8) == 0 {
 		m.node = w.leader
@@ -203,7 +204,7 @@ func (m *lockWorldMember) step(w *lockWorld) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if n.asking != 0 { // what has to wait for its turn has waited long enough
+	if n.asking != 0 { // a request that would wait for the turn times out
 		cancel()
 	}
 	begin, session := w.now(), m.session
@@ -214,7 +215,7 @@ func (m *lockWorldMember) step(w *lockWorld) {
 	q := int32(w.random.IntN(worldQueues))
 	if w.random.IntN(12) == 0 {
 		delete(m.until, q)
-		_ = n.locks.unlock(ctx, s, "g", []message.Queue{lockQueue(q)}, m.holder) // clients don't wait for it
+		_ = n.locks.unlock(ctx, s, "g", []message.Queue{lockQueue(q)}, m.holder) // clients ignore the result
 		return
 	}
 	queues := []message.Queue{lockQueue(q)}
@@ -249,7 +250,7 @@ func (n *lockWorldNode) awaitMetadata(context.Context) error {
 	return nil
 }
 
-// Barrier succeeds if the node still leads when it begins. The node hangs for a while before or after that.
+// Barrier succeeds if the node is still the leader when it starts. The node may stall before or after that.
 func (n *lockWorldNode) Barrier(context.Context) error {
 	hung := n.hangs
 	n.hangs = true
@@ -282,7 +283,7 @@ func (n *lockWorldNode) Coordinate(ctx context.Context, c *rocketcore.Change) er
 
 var errLostMessage = errors.New("the message is lost")
 
-// AskLocks reaches a coordinator, or does not.
+// RequestLocks may or may not reach a coordinator.
 func (n *lockWorldNode) AskLocks(_ context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
 	w, was := n.w, n.asking
 	n.asking = n.term
@@ -293,7 +294,7 @@ func (n *lockWorldNode) AskLocks(_ context.Context, name string, r *group.LockRe
 		to = 1 - to
 	}
 	copied := *r
-	late := func() { _, _ = w.answer(to, name, copied) } // nobody waits for it
+	late := func() { _, _ = w.answer(to, name, copied) } // the caller has timed out
 	switch w.random.IntN(12) {
 	case 0:
 		return nil, errLostMessage
@@ -301,7 +302,7 @@ func (n *lockWorldNode) AskLocks(_ context.Context, name string, r *group.LockRe
 		w.late = append(w.late, late)
 		return nil, errLostMessage
 	case 2:
-		w.late = append(w.late, late) // it arrives twice
+		w.late = append(w.late, late) // duplicate delivery
 	}
 	kept, err := w.answer(to, name, copied)
 	w.wait()
@@ -311,7 +312,7 @@ func (n *lockWorldNode) AskLocks(_ context.Context, name string, r *group.LockRe
 	return kept, err
 }
 
-// answer is what a coordinator does with a request. It must store what it does before it answers.
+// handle processes a request on a coordinator, which must persist the change before it responds.
 func (w *lockWorld) answer(to int, name string, r group.LockRequest) ([]group.QueueLock, error) {
 	c := w.coordinators[to]
 	if c.term == 0 {
@@ -340,7 +341,7 @@ func (w *lockWorld) answer(to int, name string, r group.LockRequest) ([]group.Qu
 	return kept, nil
 }
 
-// play lets so much happen, or less if something does that must not, and returns that.
+// play runs the given number of events, stops at the first invariant violation, and returns it.
 func (w *lockWorld) play(events int) string {
 	for range events {
 		if w.event(); w.bad != "" {
@@ -352,7 +353,7 @@ func (w *lockWorld) play(events int) string {
 
 const lockEvents = 3000
 
-// No queue ever has two consumers, whoever leads, coordinates, hangs or does not know what it should.
+// No queue ever has two consumers, despite leader changes, coordinator changes, stalls and stale state.
 func TestLocksInABadWorld(t *testing.T) {
 	granted := 0
 	for seed := range uint64(100) {
@@ -369,7 +370,8 @@ func TestLocksInABadWorld(t *testing.T) {
 	}
 }
 
-// Without one of the safeguards two members do consume a queue, and the test before would see it.
+// With either safeguard disabled, two members do consume one queue. This shows that the previous test can detect
+// violations.
 func TestLocksNeedTheirSafeguards(t *testing.T) {
 	for what, remove := range map[string]func(w *lockWorld){
 		"the order of requests":       func(w *lockWorld) { w.noOrder = true },

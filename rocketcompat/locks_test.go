@@ -22,8 +22,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// lockShard is a replica of a shard that keeps records. Its changes are read out of the commands that a real one would get, by way of
-// a store of the engine.
+// lockShard is a fake shard replica that stores records. It decodes changes from the commands that a real replica would
+// receive, using an engine store.
 type lockShard struct {
 	term    uint64
 	lost    bool
@@ -59,7 +59,7 @@ func (s *lockShard) Coordinate(_ context.Context, c *rocketcore.Change) error {
 	})
 }
 
-// do does what a coordinator has stored.
+// do applies a coordinator's step.
 func (s *lockShard) do(step group.Step) {
 	switch step := step.(type) {
 	case group.PutLocks:
@@ -69,19 +69,19 @@ func (s *lockShard) do(step group.Step) {
 	}
 }
 
-// lockBench is a node that leads a shard of queues, and the shard of the groups' coordinator. It has a clock.
+// lockBench is a fake node with a clock. It leads a shard of queues and the shard of the group coordinator.
 type lockBench struct {
 	t      *testing.T
 	shard  *lockShard
 	groups *lockShard
-	tables *group.LockTables // of the coordinator
-	asked  int               // how often it was asked
-	fail   error             // what it answers
-	unsure bool              // and it has done nevertheless what it was told
-	mixed  bool              // old nodes may run
-	clock  atomic.Int64      // in ns; the locks' alarms read it too
+	tables *group.LockTables // the coordinator's state
+	asked  int               // number of coordinator requests
+	fail   error             // error that the coordinator returns
+	unsure bool              // the coordinator applies the request despite the error
+	mixed  bool              // legacy nodes may be running
+	clock  atomic.Int64      // in ns; also read by the locks' timers
 	dead   map[Session]bool
-	told   chan string // groups that were told to balance again
+	told   chan string // groups that were told to rebalance
 	locks  *locks
 }
 
@@ -123,7 +123,7 @@ func (b *lockBench) AskLocks(_ context.Context, name string, r *group.LockReques
 func (b *lockBench) now() time.Time       { return time.Unix(0, b.clock.Load()) }
 func (b *lockBench) pass(d time.Duration) { b.clock.Add(int64(d)) }
 
-// forget is a restart of the node: what is in memory is gone.
+// forget simulates a node restart by discarding in-memory state.
 func (b *lockBench) forget() {
 	o := DefaultOptions()
 	o.MaxLocks = 100
@@ -131,7 +131,7 @@ func (b *lockBench) forget() {
 		func(group string) {
 			select {
 			case b.told <- group:
-			default: // most tests don't look
+			default: // most tests do not read the channel
 			}
 		})
 }
@@ -160,7 +160,7 @@ func (b *lockBench) want(what string, got int, err error, want int) {
 	}
 }
 
-// Locks are stored when they change hands and only then, and outlive who gave them.
+// Locks are persisted only when their holder changes, and survive a restart of the node that granted them.
 func TestLocksOutliveARestart(t *testing.T) {
 	b := newLockBench(t)
 	a, other := holder{"a", &fakeSession{name: "a"}}, holder{"b", &fakeSession{name: "b"}}
@@ -185,7 +185,7 @@ func TestLocksOutliveARestart(t *testing.T) {
 	b.want("a after a restart", got, err, 1)
 	b.forget()
 	b.shard.term++
-	b.locks.sweep(t.Context()) // it learns of locks of which nobody speaks any more
+	b.locks.sweep(t.Context()) // the sweep loads locks that no client renews
 	b.pass(61 * time.Second)
 	b.locks.sweep(t.Context())
 	if len(b.groups.records) != 0 {
@@ -196,7 +196,8 @@ func TestLocksOutliveARestart(t *testing.T) {
 	}
 }
 
-// Who has queues keeps them without a coordinator, also by another connection and while it asks for more. What is free waits for one.
+// Without a coordinator, a holder keeps its locks, even on a new connection or while requesting more. Free queues
+// cannot be granted until a coordinator is available.
 func TestLocksWithoutACoordinator(t *testing.T) {
 	b := newLockBench(t)
 	a, other := holder{"a", &fakeSession{name: "a"}}, holder{"b", &fakeSession{name: "b"}}
@@ -226,7 +227,7 @@ func TestLocksWithoutACoordinator(t *testing.T) {
 	if err := b.unlock("g", a, lockQueue(1)); err == nil {
 		t.Error("a lock is given back, though nobody has heard it")
 	}
-	if got, err = b.lock("g", a, lockQueue(1)); err == nil || got != 0 { // the coordinator may have heard it
+	if got, err = b.lock("g", a, lockQueue(1)); err == nil || got != 0 { // the coordinator may have applied it
 		t.Errorf("a takes back what it has given up: %d, %v", got, err)
 	}
 	busy, err := b.locks.busy(t.Context(), queueShard, b.shard, "g")
@@ -243,7 +244,7 @@ func TestLocksWithoutACoordinator(t *testing.T) {
 	}
 }
 
-// Who leads no more grants nothing; a lock of unknown fate is nobody's.
+// A deposed leader grants no locks, and a lock whose write has an unknown outcome is not granted.
 func TestLocksThatCanNotBeStored(t *testing.T) {
 	b := newLockBench(t)
 	a, other := holder{"a", &fakeSession{}}, holder{"b", &fakeSession{name: "b"}}
@@ -274,7 +275,8 @@ func TestLocksThatCanNotBeStored(t *testing.T) {
 	}
 }
 
-// While old nodes may run, locks are in the shard of the queues. Then they go to the coordinator, and nobody loses one.
+// While legacy nodes may be running, locks are stored on the queues' shard. Afterwards they move to the coordinator,
+// and none is lost.
 func TestLocksMoveToTheCoordinator(t *testing.T) {
 	for _, next := range []string{"the same leader", "another leader"} {
 		b := newLockBench(t)
@@ -310,18 +312,18 @@ func TestLocksMoveToTheCoordinator(t *testing.T) {
 	}
 }
 
-// orderlyMember is a consumer as clients are written: it locks what is allotted to it every 20 s, and consumes a queue only
-// within 30 s of a granted lock.
+// orderlyMember models a real client: it locks its assigned queues every 20 s, and consumes a queue only within 30 s of
+// a granted lock.
 type orderlyMember struct {
 	holder
 	alive  bool
 	share  []int32
-	locked map[int32]time.Time // when the lock was granted last
+	locked map[int32]time.Time // when each lock was last granted
 	asked  time.Time
 }
 
-// Members of an orderly group come, leave, crash and come again, and the node restarts, and no queue ever has two
-// consumers, and none is read by nobody for longer than a lock lasts.
+// Members of an orderly group join, leave, crash and rejoin, and the node restarts. No queue ever has two consumers,
+// and none is left unconsumed for longer than a lock term.
 func TestOrderlyMembersNeverShareAQueue(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { orderlyHistory(t, rand.New(rand.NewPCG(seed, 1))) })
@@ -386,7 +388,7 @@ func orderlyHistory(t *testing.T, random *rand.Rand) {
 	}
 }
 
-// orderlyChange lets a member come, leave, crash or reconnect, or restarts the node.
+// orderlyChange makes a member join, leave, crash or reconnect, or restarts the node.
 func orderlyChange(b *lockBench, c *clients, members *[]*orderlyMember, random *rand.Rand, join func(string)) {
 	m := (*members)[random.IntN(len(*members))]
 	switch random.IntN(5) {
@@ -401,11 +403,11 @@ func orderlyChange(b *lockBench, c *clients, members *[]*orderlyMember, random *
 			c.gone(m.session)
 			m.locked = map[int32]time.Time{}
 		}
-	case 2: // its connection breaks, it works on, and stops when its locks are too old
+	case 2: // it loses its connection and keeps consuming until its locks expire
 		b.dead[m.session] = true
 		c.gone(m.session)
 		m.alive = false
-	case 3: // it comes again under its name
+	case 3: // it rejoins with the same client id
 		if !m.alive {
 			m.alive, m.session = true, &fakeSession{name: m.client}
 			say(c, m.session.(*fakeSession), beat(m.client, "g", remoting.Clustering, "T"))
@@ -416,7 +418,7 @@ func orderlyChange(b *lockBench, c *clients, members *[]*orderlyMember, random *
 	}
 }
 
-// step does what a client does in a second.
+// step simulates one second of a client.
 func (m *orderlyMember) step(b *lockBench, c *clients, queues int32) {
 	ids := c.memberIDs(m.session, "g")
 	m.share = m.share[:0]
@@ -451,7 +453,7 @@ func (m *orderlyMember) reads(q int32, now time.Time) bool {
 	return ok && now.Sub(since) < 30*time.Second
 }
 
-// Whoever was refused a queue hears of it when it is free: given back, or not renewed for a term.
+// A member that was denied a queue is notified when the queue is released or its lock expires.
 func TestLockWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := newLockBench(t)
@@ -460,7 +462,7 @@ func TestLockWait(t *testing.T) {
 		a, other := holder{"a", &fakeSession{name: "a"}}, holder{"b", &fakeSession{name: "b"}}
 		got, err := b.lock("g", a, lockQueue(0), lockQueue(1))
 		b.want("a", got, err, 2)
-		must.OK(t, b.unlock("g", a, lockQueue(1))) // nobody waits for it
+		must.OK(t, b.unlock("g", a, lockQueue(1))) // no member is waiting for this queue
 		got, err = b.lock("g", other, lockQueue(0), lockQueue(1))
 		b.want("b", got, err, 1)
 		must.OK(t, b.unlock("g", a, lockQueue(0)))

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// listedAs is what other nodes hear of a client.
+// listedAs returns a client's state as published to other nodes.
 func listedAs(c *clients, s Session) (listed group.Client) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -19,7 +19,7 @@ func listedAs(c *clients, s Session) (listed group.Client) {
 	return listed
 }
 
-// TestMembersAreListed: who takes part in a group is known from its heartbeat until it goes.
+// TestMembersAreListed checks that a group member is listed from its first heartbeat until it leaves.
 func TestMembersAreListed(t *testing.T) {
 	c, _ := testClients()
 	a, b := &fakeSession{name: "a"}, &fakeSession{name: "b"}
@@ -48,7 +48,8 @@ func TestMembersAreListed(t *testing.T) {
 	}
 }
 
-// TestMembersOfOtherNodes: a client that is connected to several nodes is one, and who is connected elsewhere alone counts like those here.
+// TestMembersOfOtherNodes checks that a client connected to several nodes counts once, and that a remote client counts
+// like a local one.
 func TestMembersOfOtherNodes(t *testing.T) {
 	c, _ := testClients()
 	here, there, other := &fakeSession{name: "a here"}, &fakeSession{name: "a there"}, &fakeSession{name: "b there"}

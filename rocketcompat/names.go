@@ -8,13 +8,14 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// templateTopic is the topic whose route tells clients where they may create topics by sending a first message. It has a route and no queues.
+// templateTopic is the topic whose route lists the brokers that auto-create topics. It has a route but no queues.
 const templateTopic = "TBW102"
 
 // maxGroup is the longest group name (class Validators).
 const maxGroup = 120
 
-// closedTopics are system topics to which clients may not send (TopicValidator.isNotAllowedSendTopic), and Kafka's.
+// closedTopics are the system topics to which clients cannot send (TopicValidator.isNotAllowedSendTopic), plus Kafka's
+// offsets topic.
 var closedTopics = map[string]bool{
 	"SCHEDULE_TOPIC_XXXX":         true,
 	"RMQ_SYS_TRANS_HALF_TOPIC":    true,
@@ -25,7 +26,7 @@ var closedTopics = map[string]bool{
 	image.OffsetsTopic:            true,
 }
 
-// retryTopic is the topic from which a group gets failed messages again.
+// retryTopic returns the topic from which a group's failed messages are redelivered.
 func retryTopic(group string) string { return image.RetryPrefix + group }
 
 // retryGroup returns the group of a retry topic.
@@ -34,14 +35,14 @@ func retryGroup(topic string) (string, bool) { return strings.CutPrefix(topic, i
 func checkGroup(group string) error {
 	switch {
 	case group == "":
-		return refuse(remoting.InvalidParameter, "the group has no name")
+		return refuse(remoting.InvalidParameter, "the group name is missing")
 	case len(group) > maxGroup:
 		return refuse(remoting.InvalidParameter, "group name of %d bytes, the limit is %d", len(group), maxGroup)
 	case !image.RocketMQLegal(group):
-		return refuse(remoting.InvalidParameter, "group name %q may hold only letters, digits, %%, |, _ and -", group)
+		return refuse(remoting.InvalidParameter, "group name %q may contain only letters, digits, %%, |, _ and -", group)
 	}
 	return nil
 }
 
-// clip shortens what a client wrote before it is put into a sentence.
+// clip truncates client input for use in an error message.
 func clip(s string) string { return text.Short(s, text.MaxName) }

@@ -9,29 +9,31 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Apache's brokers have a topic of their own name, and one of their cluster's (class TopicConfigManager). Tools find the brokers by its route,
-// create topics wherever that leads, and send to it to see how long that takes. Here such a name stands for a topic that nobody has to see:
-// it has a route from the start, and is made when something is sent to it. A topic that somebody has created under the name comes first.
+// An Apache RocketMQ broker has one topic named after itself and one named after its cluster (class
+// TopicConfigManager). Tools use their routes to find brokers and to create topics, and send to them to measure
+// latency. In duolog these names map to hidden topics, which always have a route and are created on the first send. A
+// user topic with the same name takes precedence.
 
-// Where the messages are that are sent to the name of the cluster and of a broker. Kafka's clients have no word for these topics.
+// Internal topics that store the messages sent to the cluster name and to broker names. Their names are not valid in
+// Kafka.
 const (
 	clusterStore = "%"
 	brokerStore  = "|"
 )
 
-// Queues on each broker, as upstream.
+// Queues per broker, as in Apache RocketMQ.
 const (
 	clusterQueues = 16
 	brokerQueues  = 1
 )
 
-// DefaultClusterName is the name of a cluster to which nobody has given one.
+// DefaultClusterName is the cluster name if none is configured.
 const DefaultClusterName = "duolog"
 
-// tutorialCluster is what Apache's cluster is called where nobody has named it: scripts and tutorials say so.
+// apacheDefaultCluster is Apache RocketMQ's default cluster name, which scripts and tutorials use.
 const tutorialCluster = "DefaultCluster"
 
-// clusterNames are the names by which tools know the cluster, its own first.
+// clusterNames returns the names that tools can use for the cluster, the configured name first.
 func (o *Options) clusterNames() []string {
 	if o.ClusterName == DefaultClusterName {
 		return []string{o.ClusterName, tutorialCluster}
@@ -39,17 +41,17 @@ func (o *Options) clusterNames() []string {
 	return []string{o.ClusterName}
 }
 
-// IsCluster says whether tools mean this cluster by a name.
+// IsCluster reports whether name refers to this cluster.
 func (f *Front) IsCluster(name string) bool { return slices.Contains(f.options().clusterNames(), name) }
 
-// namesake is a topic that has the name of the cluster or of one broker.
+// builtinTopic is a topic named after the cluster or a broker.
 type namesake struct {
-	store  string // the topic in which its messages are
-	queues int32  // on a broker
-	broker string // the only one that has it; "": all do
+	store  string // the internal topic that stores its messages
+	queues int32  // per broker
+	broker string // the only broker that has it; "": all brokers
 }
 
-// namesake finds out whether a name is that of the cluster or of a broker, and no other topic's.
+// builtinTopic looks up a name that belongs to the cluster or a broker, and not to a user topic.
 func (f *Front) namesake(img *image.Image, name string) (namesake, bool) {
 	if _, taken := img.Resolve(name); taken {
 		return namesake{}, false
@@ -63,12 +65,12 @@ func (f *Front) namesake(img *image.Image, name string) (namesake, bool) {
 	return namesake{}, false
 }
 
-// stores says whether a topic is where messages to namesakes are.
+// isBuiltinStore reports whether a topic stores the messages of built-in topics.
 func stores(t *image.Topic) bool {
 	return t.Internal && (t.Name == clusterStore || t.Name == brokerStore)
 }
 
-// resolve finds a topic by any name that RocketMQ's clients have for it.
+// resolve finds a topic by any name that RocketMQ clients can use for it.
 func (f *Front) resolve(img *image.Image, name string) (*image.Topic, bool) {
 	if t, ok := img.Resolve(name); ok {
 		return t, true
@@ -79,7 +81,7 @@ func (f *Front) resolve(img *image.Image, name string) (*image.Topic, bool) {
 	return nil, false
 }
 
-// nameOn is what RocketMQ's clients call a topic that they have messages of on a broker; false if they can't name it.
+// nameOn returns the RocketMQ name of a topic on a broker, or false if it has none.
 func (f *Front) nameOn(t *image.Topic, s *image.Shard) (string, bool) {
 	switch {
 	case stores(t) && t.Name == clusterStore:
@@ -90,13 +92,13 @@ func (f *Front) nameOn(t *image.Topic, s *image.Shard) (string, bool) {
 	return t.RocketMQName()
 }
 
-// namesakeRoute shows the brokers that have a namesake, as places for new topics, too.
+// builtinTopicRoute returns the route of a built-in topic. Its brokers also accept new topics.
 func (f *Front) namesakeRoute(img *image.Image, via Endpoint, n namesake) (remoting.TopicRoute, error) {
 	return f.brokersRoute(img, via, n.broker, int(n.queues), remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
 }
 
-// template finds the topic after which a client wants another one to be made: how many queues there may be on a broker, and which one gets
-// them, "" for all.
+// template resolves the template topic that a client names for auto-creation. It returns the maximum number of queues
+// per broker and the target broker, "" for all.
 func (f *Front) template(img *image.Image, name string) (queues int32, broker string, ok bool) {
 	if name == templateTopic {
 		return f.options().DefaultQueues, "", true
@@ -108,7 +110,7 @@ func (f *Front) template(img *image.Image, name string) (queues int32, broker st
 	return n.queues, n.broker, ok
 }
 
-// ensureStore makes the topic for messages to a namesake.
+// ensureStore creates the internal topic that stores a built-in topic's messages.
 func (f *Front) ensureStore(ctx context.Context, n namesake) error {
 	_, err := f.ensureGroupTopic(ctx, n.store, n.queues)
 	return err

@@ -11,7 +11,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// loseMajority gives the shard a second voter that does not exist, does what is to be done while that is not known yet, and waits until it is.
+// loseMajority adds a nonexistent second voter to the shard, calls meanwhile before the leader notices, and waits until
+// it does.
 func (n *testNode) loseMajority(meanwhile func()) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -28,8 +29,9 @@ func (n *testNode) loseMajority(meanwhile func()) {
 	}
 }
 
-// TestWithoutAMajority: a replica that hears from no leader may lack what the others have, so a consumer whose offset lies beyond its end must
-// not be sent back. Producers learn in time that nothing is stored, or that nobody knows.
+// TestWithoutAMajority checks that a replica without a leader, which may be behind the others, does not rewind a
+// consumer whose offset is beyond its end. Producers get a timely error: the message is not stored, or the outcome is
+// unknown.
 func TestWithoutAMajority(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("orders", 1)
@@ -39,7 +41,7 @@ func TestWithoutAMajority(t *testing.T) {
 	refused := func(request *remoting.Command, remark string) {
 		t.Helper()
 		answer := c.call(request)
-		wantCode(t, answer, remoting.SystemError) // clients try again after it
+		wantCode(t, answer, remoting.SystemError) // a code that clients retry
 		if !strings.Contains(answer.Remark, "in-sync replicas not enough") || !strings.Contains(answer.Remark, remark) {
 			t.Errorf("the remark is %q, want %q in it", answer.Remark, remark)
 		}

@@ -27,8 +27,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// testNode is one node with metadata, one shard, and the RocketMQ front behind two listeners. It is what package broker
-// assembles, as far as this front can see.
+// testNode is one node with metadata, one shard, and the RocketMQ front behind two listeners. It stands in for package
+// broker.
 type testNode struct {
 	t         testing.TB
 	meta      *kraft.Node
@@ -39,11 +39,11 @@ type testNode struct {
 	served    chan error
 	closed    bool
 
-	authorizer *authorizer.Authorizer            // off
-	who        atomic.Pointer[map[string]string] // principals of new connections by their listener; nil: as they are
+	authorizer *authorizer.Authorizer            // disabled by default
+	who        atomic.Pointer[map[string]string] // principals of new connections, by listener; nil: unchanged
 }
 
-// openNode opens a node on a file system, which may have served one before. It is closed with the test.
+// openNode opens a node on a new or previously used file system. The node is closed when the test ends.
 func openNode(t testing.TB, fs vfs.FS, change func(o *Options)) *testNode {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
@@ -94,7 +94,7 @@ func (n *testNode) openShard(fs vfs.FS, log *slog.Logger) {
 	}
 	cfg.Bootstrap = append(cfg.Bootstrap, 1)
 	cfg.Options.Log.NoMajorityAfter = 100 * time.Millisecond
-	cfg.Options.Log.SegmentBytes = 64 << 20 // recovery looks through a whole segment
+	cfg.Options.Log.SegmentBytes = 64 << 20 // recovery scans a whole segment
 	var err error
 	n.store, err = rocketcore.Open(cfg)
 	must.OK(n.t, err)
@@ -104,7 +104,7 @@ func (n *testNode) openShard(fs vfs.FS, log *slog.Logger) {
 	}
 }
 
-// close stops the node; what is under way is cut.
+// close stops the node and aborts in-flight requests.
 func (n *testNode) close() {
 	if n.closed {
 		return
@@ -113,7 +113,7 @@ func (n *testNode) close() {
 	cut, cancel := context.WithCancel(context.Background())
 	cancel()
 	for _, l := range n.listeners {
-		_ = l.Close(cut) // cutting is what was asked for
+		_ = l.Close(cut) // the abort is intended
 	}
 	for range n.listeners {
 		if err := <-n.served; err != nil {
@@ -156,7 +156,7 @@ func (n *testNode) Propose(ctx context.Context, cmd controller.Command) (any, er
 
 func (n *testNode) Barrier(ctx context.Context) error { return n.meta.Barrier(ctx) }
 
-// AskLocks keeps queue locks as the coordinator of all groups does.
+// RequestLocks acts as the coordinator of all groups.
 func (n *testNode) AskLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
 	tables, o := group.NewLockTables(), group.Options{}.WithDefaults()
 	if err := group.EachLocks(n.store.States, tables.Load); err != nil {
@@ -175,7 +175,7 @@ func (n *testNode) AskLocks(ctx context.Context, name string, r *group.LockReque
 	return kept, n.store.Coordinate(ctx, c)
 }
 
-// topic makes a topic with so many queues.
+// topic creates a topic with the given number of queues.
 func (n *testNode) topic(name string, queues int32) *image.Topic {
 	n.t.Helper()
 	t, err := controller.EnsureTopic(context.Background(), n, controller.NewTopic{Name: name, Queues: queues, Replicas: -1}, image.ByRocketMQ)
@@ -183,7 +183,7 @@ func (n *testNode) topic(name string, queues int32) *image.Topic {
 	return t
 }
 
-// testClient speaks remoting by hand, one request at a time. What the server asks by itself waits in pushed.
+// testClient is a raw remoting client that sends one request at a time. Server-initiated requests are queued in pushed.
 type testClient struct {
 	t        testing.TB
 	conn     net.Conn
@@ -201,7 +201,7 @@ func dial(t testing.TB, address string, encoding remoting.Encoding) *testClient 
 	return &testClient{t: t, conn: conn, in: bufio.NewReader(conn), encoding: encoding}
 }
 
-// start sends a request and returns its number.
+// start sends a request and returns its id.
 func (c *testClient) start(r *remoting.Command) int32 {
 	c.t.Helper()
 	c.opaque++
@@ -214,7 +214,7 @@ func (c *testClient) start(r *remoting.Command) int32 {
 	return r.Opaque
 }
 
-// reply answers a request of the server's.
+// reply responds to a server-initiated request.
 func (c *testClient) reply(answer *remoting.Command) {
 	c.t.Helper()
 	answer.Encoding = c.encoding
@@ -233,7 +233,7 @@ func (c *testClient) next() *remoting.Command {
 	return command
 }
 
-// answer reads until the answer to a request comes.
+// await reads until the response to a request arrives.
 func (c *testClient) answer(opaque int32) *remoting.Command {
 	c.t.Helper()
 	for {
@@ -304,7 +304,7 @@ func sendV2(topic string, queue int32, body, properties string) *remoting.Comman
 	return r
 }
 
-// pullRequest is a pull that brings its subscription and does not wait; changes are applied to its fields.
+// pullRequest builds a non-blocking pull that carries its subscription. changes override its fields.
 func pullRequest(topic string, queue int32, offset int64, changes ...remoting.Field) *remoting.Command {
 	fields := remoting.Fields{
 		{Name: "consumerGroup", Value: "cg"}, {Name: "topic", Value: topic}, {Name: "queueId", Value: strconv.Itoa(int(queue))},
@@ -313,11 +313,11 @@ func pullRequest(topic string, queue int32, offset int64, changes ...remoting.Fi
 		{Name: "subscription", Value: "*"}, {Name: "bname", Value: "broker-a"},
 	}
 	r := remoting.NewRequest(remoting.PullMessage)
-	r.Fields = append(fields, changes...) // the last of a name counts
+	r.Fields = append(fields, changes...) // the last duplicate wins
 	return r
 }
 
-// messages takes a pull's body apart.
+// messages decodes the body of a pull response.
 func messages(t testing.TB, answer *remoting.Command) []remoting.Message {
 	t.Helper()
 	var list []remoting.Message
@@ -330,7 +330,7 @@ func messages(t testing.TB, answer *remoting.Command) []remoting.Message {
 	return list
 }
 
-// property finds a property of an encoded list.
+// property looks up a property in an encoded list.
 func property(encoded, name string) string {
 	for n, v := range remoting.Properties(encoded) {
 		if n == name {

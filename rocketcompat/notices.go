@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// Members that hear of a change ask who belongs to their group, so that a change costs the square of its members where all of them come or go
-// one after the other. The first change is told at once. Those that follow within a pause are told together when it ends: no member is told more
-// often than once in a pause, whose length grows with the group.
+// Every notified member requests the group's member list, so members joining or leaving one after another cost
+// quadratic work. Notifications are therefore debounced: the first change is sent immediately, and further changes
+// within a pause are sent together when it ends. Each member is notified at most once per pause, whose length grows
+// with the group.
 const (
-	noticePause    = 5 * time.Millisecond // for each member
-	maxNoticePause = time.Second          // members look by themselves every twenty seconds
+	noticePause    = 5 * time.Millisecond // per member
+	maxNoticePause = time.Second          // members also rebalance on their own every twenty seconds
 )
 
-// notices tell members of groups that these have changed.
+// notices notifies group members of membership changes.
 type notices struct {
 	send func(changed)
 	all  func(group string) changed
 
 	mu      sync.Mutex
-	pausing map[string]bool // guarded by mu; whether the group has changed since it was told
+	pausing map[string]bool // guarded by mu; true if the group has changed since the last notification
 	closed  bool            // guarded by mu
 }
 
@@ -27,7 +28,7 @@ func newNotices(send func(changed), all func(group string) changed) *notices {
 	return &notices{send: send, all: all, pausing: map[string]bool{}}
 }
 
-// tell has the members of a group told, now or when the pause ends.
+// notify notifies the members of a group, immediately or when the pause ends.
 func (n *notices) tell(t changed) {
 	n.mu.Lock()
 	_, pausing := n.pausing[t.group]
@@ -41,13 +42,13 @@ func (n *notices) tell(t changed) {
 	n.now(t)
 }
 
-// now tells the members and begins a pause.
+// now notifies the members and starts a pause.
 func (n *notices) now(t changed) {
 	n.send(t)
 	time.AfterFunc(min(time.Duration(len(t.members))*noticePause, maxNoticePause), func() { n.end(t.group) })
 }
 
-// end ends a pause, or begins another one if there is something to tell.
+// end ends a pause. If the group changed during it, end notifies the members and starts another.
 func (n *notices) end(group string) {
 	n.mu.Lock()
 	again := n.pausing[group] && !n.closed

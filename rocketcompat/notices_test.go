@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// TestManyMembersAreToldTogether: what a group's members are told when all of them come one after the other grows with their number, not with
-// its square; the first hears at once, and each hears of the last.
+// TestMemberNotificationsAreDebounced checks that the number of notifications grows linearly, not quadratically, when
+// members join one after another. The first is notified immediately, and every member is notified after the last join.
 func TestManyMembersAreToldTogether(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := testClients()

@@ -15,10 +15,10 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Clients of RocketMQ commit the offset of a queue at the node that leads the queue. The offsets of a group lie in the shard of its coordinator. A node
-// without a replica of that shard asks one that has it.
+// RocketMQ clients commit a queue's offset to the queue's leader, but a group's offsets are stored on its coordinator
+// shard. A node without a replica of that shard forwards to a node that has one.
 
-// offsetStore is where a group's offsets are.
+// offsetStore gives access to the shard that stores a group's offsets.
 type offsetStore struct {
 	front *Front
 	shard *image.Shard
@@ -32,11 +32,11 @@ func (f *Front) offsetsOf(group string) (offsetStore, error) {
 	img := f.cluster.Image()
 	s, ok := img.Shard(img.Slot(group))
 	if !ok {
-		return offsetStore{}, refuse(remoting.ServiceNotAvailable, "no broker coordinates group %q at the moment", group)
+		return offsetStore{}, refuse(remoting.ServiceNotAvailable, "no coordinator is available for group %q", group)
 	}
 	store, here := f.cluster.Store(s.ID)
 	if !here && f.peers == nil {
-		return offsetStore{}, refuse(remoting.ServiceNotAvailable, "broker %q, which is led by node %d, coordinates group %q", s.Name, leaderOf(s), group)
+		return offsetStore{}, refuse(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
 	}
 	// While a shard moves, a follower may be far behind, or be closed at any moment.
 	if here && f.peers != nil && s.Settled != s.Version && !f.leads(s) {
@@ -45,7 +45,7 @@ func (f *Front) offsetsOf(group string) (offsetStore, error) {
 	return offsetStore{front: f, shard: s, local: store}, nil
 }
 
-// all returns what a group has committed, all before the call included.
+// all returns a group's committed offsets, including every commit made before the call.
 func (o offsetStore) all(ctx context.Context, group string) (map[message.Queue]int64, error) {
 	list, err := o.list(ctx, group)
 	offsets := make(map[message.Queue]int64, len(list))
@@ -55,7 +55,7 @@ func (o offsetStore) all(ctx context.Context, group string) (map[message.Queue]i
 	return offsets, err
 }
 
-// list is all, with who has committed.
+// list is like all, but also reports which offsets were committed from leases.
 func (o offsetStore) list(ctx context.Context, group string) (list []queueOffset, err error) {
 	if o.local == nil {
 		if err := o.flush(ctx); err != nil {
@@ -73,7 +73,7 @@ func (o offsetStore) list(ctx context.Context, group string) (list []queueOffset
 	return list, nil
 }
 
-// one returns what a group has committed in a queue, all before the call included.
+// one returns a group's committed offset in a queue, including every commit made before the call.
 func (o offsetStore) one(ctx context.Context, group string, q message.Queue) (at int64, ok bool, err error) {
 	if o.local == nil {
 		offsets, err := o.all(ctx, group)
@@ -87,7 +87,7 @@ func (o offsetStore) one(ctx context.Context, group string, q message.Queue) (at
 	return int64(had.Offset), ok, nil
 }
 
-// catchUp returns when this node's replica has all that was committed before the call.
+// catchUp waits until this node's replica has applied every commit made before the call.
 func (o offsetStore) catchUp(ctx context.Context) error {
 	if err := o.flush(ctx); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (o offsetStore) commitLater(group string, item rocketcore.CommittedOffset) 
 	o.front.peers.commits.put(o.shard.ID, group, item)
 }
 
-// flush stores what commitLater took.
+// flush persists the offsets queued by commitLater.
 func (o offsetStore) flush(ctx context.Context) error {
 	// Commits from before a move began or ended are buffered on the other path, and are stored first.
 	if o.local == nil {
@@ -128,10 +128,10 @@ func (o offsetStore) set(ctx context.Context, group string, offsets map[message.
 	return o.place(ctx, group, offsets, false)
 }
 
-// place is set. With lent, the offsets follow from then on what members of the group are lent.
+// put is like set. If leased is true, the offsets follow the group's leases from then on.
 func (o offsetStore) place(ctx context.Context, group string, offsets map[message.Queue]int64, lent bool) error {
 	if o.local == nil {
-		if err := o.flush(ctx); err != nil { // else what waits here would come later
+		if err := o.flush(ctx); err != nil { // otherwise queued commits would be applied afterwards
 			return err
 		}
 		_, err := o.ask(ctx, &offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Lent: lent})
@@ -144,7 +144,7 @@ func (o offsetStore) place(ctx context.Context, group string, offsets map[messag
 	return o.local.Coordinate(ctx, change)
 }
 
-// delete forgets a group's offsets in some queues; nil is all.
+// delete deletes a group's offsets in the given queues, or in all if queues is nil.
 func (o offsetStore) delete(ctx context.Context, group string, queues []message.Queue) error {
 	if o.local != nil {
 		return o.local.DeleteOffsets(ctx, group, queues)
@@ -157,25 +157,26 @@ func (o offsetStore) delete(ctx context.Context, group string, queues []message.
 	return err
 }
 
-// What a message about offsets asks for.
+// Operations of an offsetsMessage.
 const (
 	listOffsets   = "list"
-	commitOffsets = "commit" // as commitLater and flush do
+	commitOffsets = "commit" // commitLater followed by flush
 	setOffsets    = "set"
 	deleteOffsets = "delete"
 )
 
-// offsetsMessage goes to a node with a replica of the shard that has the offsets. The answer to a list is one, too.
+// offsetsMessage is a request to a node with a replica of the shard that stores the offsets. It is also the response to
+// a list operation.
 type offsetsMessage struct {
 	Do     string        `json:"do,omitempty"`
 	Group  string        `json:"group,omitempty"`
-	All    bool          `json:"all,omitempty"`  // queues, of those to delete
-	Lent   bool          `json:"lent,omitempty"` // of those to set
+	All    bool          `json:"all,omitempty"`  // for delete: all queues
+	Lent   bool          `json:"lent,omitempty"` // for set
 	Queues []queueOffset `json:"queues,omitempty"`
 }
 
 type queueOffset struct {
-	Group  string `json:"group,omitempty"` // of a commit: there are those of many
+	Group  string `json:"group,omitempty"` // for commit, which carries offsets of many groups
 	Topic  []byte `json:"topic"`
 	Queue  int32  `json:"queue"`
 	Offset int64  `json:"offset,omitempty"`
@@ -204,16 +205,16 @@ func (m *offsetsMessage) offsets() map[message.Queue]int64 {
 	return offsets
 }
 
-// ask asks the shard's leader or, if that is not in reach, another node with a replica.
+// call sends a request to the shard's leader or, if it is unreachable, to another node with a replica.
 func (o offsetStore) ask(ctx context.Context, m *offsetsMessage) (offsetsMessage, error) {
 	answer, err := o.front.offsets.AskAny(ctx, o.shard.ID, peerTimeout, m)
 	if err != nil {
-		err = fmt.Errorf("the offsets of broker %q are not in reach: %w", o.shard.Name, err)
+		err = fmt.Errorf("cannot reach the offsets stored on broker %q: %w", o.shard.Name, err)
 	}
 	return answer, err
 }
 
-// answerOffsets answers another node from this one's replica.
+// serveOffsets serves another node's request from the local replica.
 func (f *Front) answerOffsets(ctx context.Context, shard image.ShardID, m *offsetsMessage) (answer offsetsMessage, err error) {
 	s, ok := f.cluster.Image().Shard(shard)
 	store, here := f.cluster.Store(shard)
@@ -239,12 +240,12 @@ func (f *Front) answerOffsets(ctx context.Context, shard image.ShardID, m *offse
 		}
 		err = o.delete(ctx, m.Group, queues)
 	default:
-		err = fmt.Errorf("a message to %q offsets is not understood", m.Do)
+		err = fmt.Errorf("unknown offsets operation %q", m.Do)
 	}
 	return answer, err
 }
 
-// remoteCommits are offsets that are to be stored by other nodes, the latest of each queue.
+// remoteCommits buffers the latest offset of each queue, for storage on other nodes.
 type remoteCommits struct {
 	mu     sync.Mutex
 	shards map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset
@@ -258,7 +259,7 @@ type remoteCommit struct {
 
 const (
 	remoteCommitInterval = time.Second
-	// maxRemoteCommits bounds what waits for nodes that can't be reached. Clients commit again every few seconds.
+	// maxRemoteCommits limits the commits buffered for unreachable nodes. Clients commit again every few seconds.
 	maxRemoteCommits = 1 << 17
 )
 
@@ -280,7 +281,7 @@ func (c *remoteCommits) put(shard image.ShardID, group string, item rocketcore.C
 	}
 }
 
-// after is what two commits of a queue come to.
+// mergeCommits returns the result of two consecutive commits to a queue.
 func after(before, item rocketcore.CommittedOffset) rocketcore.CommittedOffset {
 	if !item.Rewind && item.Offset < before.Offset || item.Lent && !before.Lent {
 		return before
@@ -289,7 +290,7 @@ func after(before, item rocketcore.CommittedOffset) rocketcore.CommittedOffset {
 	return item
 }
 
-// take takes all of a shard.
+// take removes and returns all buffered commits for a shard.
 func (c *remoteCommits) take(shard image.ShardID) map[remoteCommit]rocketcore.CommittedOffset {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -299,7 +300,7 @@ func (c *remoteCommits) take(shard image.ShardID) map[remoteCommit]rocketcore.Co
 	return all
 }
 
-// giveBack puts commits back that could not be stored, before those that have come since.
+// requeue restores commits that could not be stored, ordered before any that arrived since.
 func (c *remoteCommits) giveBack(shard image.ShardID, all map[remoteCommit]rocketcore.CommittedOffset) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -326,7 +327,8 @@ func (c *remoteCommits) waiting() []image.ShardID {
 	return slices.Collect(maps.Keys(c.shards))
 }
 
-// flushCommits has other nodes store what waits for a shard. Flushes follow one another, so that offsets are stored in the order of commits.
+// flushCommits sends a shard's buffered commits to another node. Flushes are serialized, so that offsets are stored in
+// commit order.
 func (n *peers) flushCommits(ctx context.Context, shard image.ShardID) error {
 	select {
 	case n.flushing <- struct{}{}:
@@ -357,7 +359,7 @@ func (n *peers) sendCommits() {
 	for range ticks.Every(n.ctx, remoteCommitInterval) {
 		for _, shard := range n.commits.waiting() {
 			if err := n.flushCommits(n.ctx, shard); err != nil && n.ctx.Err() == nil {
-				n.front.log.Warn("one-way commits were not stored; it is tried again", "shard", shard, "err", err)
+				n.front.log.Warn("failed to store one-way offset commits; retrying", "shard", shard, "err", err)
 			}
 		}
 	}

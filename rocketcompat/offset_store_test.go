@@ -8,8 +8,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// TestCommitsForOtherNodes: the latest commit of a queue counts, a lower one only if the client went back, and what comes back because no node took it
-// does not replace what has come since.
+// TestCommitsForOtherNodes checks that a queue's latest commit wins, that a lower one wins only if the client rewound,
+// and that a requeued commit does not replace a newer one.
 func TestCommitsForOtherNodes(t *testing.T) {
 	const shard = 3
 	q := message.Queue{Topic: message.TopicID{1}, Number: 2}
@@ -18,7 +18,7 @@ func TestCommitsForOtherNodes(t *testing.T) {
 		rewind bool
 	}
 	for name, c := range map[string]struct {
-		first, later []commit // later ones come while the first are on their way to a node that does not answer
+		first, later []commit // later commits arrive while the first are in flight to an unresponsive node
 		want         commit
 	}{
 		"higher":                     {[]commit{{5, true}, {9, true}}, nil, commit{9, true}},

@@ -21,8 +21,8 @@ func queryOffset(ctx context.Context, r *request) *remoting.Command {
 	return r.offset(r.front.QueryOffset(ctx, q, group, zero))
 }
 
-// updateOffset serves UPDATE_CONSUMER_OFFSET (class ConsumerManageProcessor). Who asks for an answer gets it when the
-// offset is stored.
+// updateOffset serves UPDATE_CONSUMER_OFFSET (class ConsumerManageProcessor). Unless the request is one-way, it
+// responds after the offset is stored.
 func updateOffset(r *request) remoting.Answer {
 	fields := r.Reader()
 	group, offset := fields.String("consumerGroup"), fields.Int64("commitOffset")
@@ -40,9 +40,9 @@ func updateOffset(r *request) remoting.Answer {
 	})
 }
 
-// QueryOffset returns the offset that a group has committed in a queue. If there is none, it is refused with code 22, after which the client goes
-// by its own setting. With zeroIfNone there is an exception: a group without an offset starts at 0 of a young queue
-// (ConsumerManageProcessor.queryConsumerOffset).
+// QueryOffset returns a group's committed offset in a queue. If there is none, it fails with code 22, and the client
+// uses its configured start position. With zeroIfNone, a group without an offset instead starts at offset 0 of a young
+// queue (ConsumerManageProcessor.queryConsumerOffset).
 func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroIfNone bool) (int64, error) {
 	if err := checkGroup(group); err != nil {
 		return 0, err
@@ -52,7 +52,7 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 		if unknownIsEmpty(err) != nil {
 			return 0, err
 		}
-		return 0, refuse(remoting.QueryNotFound, "group %q has no progress in queue %d of topic %q: there is no such queue",
+		return 0, refuse(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q: the queue does not exist",
 			group, q.QueueID, clip(q.Topic))
 	}
 	store, err := f.offsetsOf(group)
@@ -74,12 +74,13 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 	if zeroIfNone && groupSettings(f.cluster.Image(), group, at.shard.Name).FromMin && b.Start == 0 && b.Bytes <= f.options().YoungQueueBytes {
 		return 0, nil
 	}
-	return 0, refuse(remoting.QueryNotFound, "group %q has no progress in queue %d of topic %q", group, q.QueueID, at.topic.Name)
+	return 0, refuse(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q", group, q.QueueID, at.topic.Name)
 }
 
-// CommitOffset commits a group's offset in a queue. It may be lower than the one before: that is how clients reset it. It is stored
-// within a second, together with others, or at once by FlushOffsets. It does not wait, so that the commits of one client are taken in the order in
-// which they came. Routinely says that a member makes it, and no operator: while others of the group pop, it lowers nothing.
+// CommitOffset commits a group's offset in a queue. The offset may be lower than the previous one, which is how clients
+// reset it. It is stored in a batch within a second, or immediately by FlushOffsets. The call does not block, so a
+// client's commits are applied in arrival order. routinely marks a commit by a member rather than an operator; such a
+// commit cannot lower the offset while other members use POP.
 func (f *Front) CommitOffset(q QueueRef, group string, offset int64, routinely bool) error {
 	if offset < 0 {
 		return refuse(remoting.InvalidParameter, "offset %d is negative", offset)
@@ -94,11 +95,11 @@ func (f *Front) CommitOffset(q QueueRef, group string, offset int64, routinely b
 	return f.commitLater(at, group, offset, !routinely || !f.followsPop(&at, group, offset))
 }
 
-// commitWait bounds a commit that its client waits for; clients give up after three to five seconds.
+// commitWait is the timeout of a synchronous commit. Clients time out after three to five seconds.
 const commitWait = 5 * time.Second
 
-// FlushOffsets returns when all that CommitOffset took for a group is stored. A client that has gone does not cancel it:
-// the last that a consumer says before it closes its connection is how far it has come.
+// FlushOffsets waits until all offsets passed to CommitOffset for a group are stored. A disconnect does not cancel it,
+// because a consumer commits its final offsets just before closing its connection.
 func (f *Front) FlushOffsets(ctx context.Context, group string) error {
 	store, err := f.offsetsOf(group)
 	if err != nil {
@@ -109,15 +110,15 @@ func (f *Front) FlushOffsets(ctx context.Context, group string) error {
 	return store.flush(ctx)
 }
 
-// commitLater commits an offset without waiting. Without rewind it never lowers it: a pull may come from a consumer that has
-// lost the queue and does not know it yet.
+// commitLater commits an offset asynchronously. Without rewind it never lowers the offset, because a pull may come from
+// a consumer that has lost the queue and does not know it yet.
 func (f *Front) commitLater(at place, group string, offset int64, rewind bool) error {
 	store, err := f.offsetsOf(group)
 	if err != nil {
 		return err
 	}
 	if f.resets.voids(resetKey{group, at.queue}, offset) {
-		return nil // it is from before the group's offset was reset
+		return nil // the commit predates a reset of the group's offset
 	}
 	item := rocketcore.CommittedOffset{Queue: at.queue, Offset: message.Offset(offset), LeaderEpoch: -1, Rewind: rewind, Lent: !rewind && f.followsPop(&at, group, offset)}
 	store.commitLater(group, item)
@@ -127,24 +128,24 @@ func (f *Front) commitLater(at place, group string, offset int64, rewind bool) e
 	return nil
 }
 
-// coordinator is this node's replica of the shard that stores a group's offsets. It need not lead: writes are forwarded to the leader, and after
-// a barrier reads are current.
+// coordinator returns this node's replica of the shard that stores a group's offsets. It need not be the leader: writes
+// are forwarded, and reads are current after a barrier.
 func (f *Front) coordinator(group string) (*rocketcore.Store, error) {
 	img := f.cluster.Image()
 	s, ok := img.Shard(img.Slot(group))
 	if !ok {
-		return nil, refuse(remoting.ServiceNotAvailable, "no broker coordinates group %q at the moment", group)
+		return nil, refuse(remoting.ServiceNotAvailable, "no coordinator is available for group %q", group)
 	}
 	store, ok := f.cluster.Store(s.ID)
 	if !ok {
-		return nil, refuse(remoting.ServiceNotAvailable, "broker %q, which is led by node %d, coordinates group %q", s.Name, leaderOf(s), group)
+		return nil, refuse(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
 	}
 	return store, nil
 }
 
-// Ends of queues, for clients that know nothing of a group's offset, and for tools.
+// Queue bounds, used by tools and by clients whose group has no committed offset.
 
-// maxOffset serves GET_MAX_OFFSET (class AdminBrokerProcessor, as the next two).
+// maxOffset serves GET_MAX_OFFSET (class AdminBrokerProcessor, like the next two).
 func maxOffset(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	q := r.queue(fields)
@@ -164,7 +165,8 @@ func minOffset(r *request) *remoting.Command {
 	return r.offset(r.front.MinOffset(q))
 }
 
-// searchOffset serves SEARCH_OFFSET_BY_TIMESTAMP. For tools that speak both protocols the answer has Kafka's number of the queue, too.
+// searchOffset serves SEARCH_OFFSET_BY_TIMESTAMP. The response includes the Kafka partition number, for tools that use
+// both protocols.
 func searchOffset(_ context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	q, ms := r.queue(fields), fields.Int64("timestamp")
@@ -179,8 +181,8 @@ func searchOffset(_ context.Context, r *request) *remoting.Command {
 	return answer
 }
 
-// MaxOffset returns the offset behind the last message; 0 for an unknown queue. It includes all messages that were acknowledged before the
-// call.
+// MaxOffset returns the offset after the last message, or 0 for an unknown queue. It includes all messages acknowledged
+// before the call.
 func (f *Front) MaxOffset(ctx context.Context, q QueueRef) (int64, error) {
 	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
@@ -193,7 +195,7 @@ func (f *Front) MaxOffset(ctx context.Context, q QueueRef) (int64, error) {
 	return int64(b.Stable), unknownIsEmpty(err)
 }
 
-// MinOffset is the offset of the first message that is kept (code 31); 0 for an unknown queue.
+// MinOffset returns the offset of the first retained message (code 31), or 0 for an unknown queue.
 func (f *Front) MinOffset(q QueueRef) (int64, error) {
 	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
@@ -203,8 +205,9 @@ func (f *Front) MinOffset(q QueueRef) (int64, error) {
 	return int64(b.Start), unknownIsEmpty(err)
 }
 
-// OffsetAt searches by store time (code 29). Usually it is the first message stored at or after ms, or the end of the
-// queue; with upper, the last one stored at or before ms, or the first. 0 for an unknown queue.
+// OffsetAt searches by store time (code 29). It returns the offset of the first message stored at or after ms, or the
+// end offset. With upper, it returns the last message stored at or before ms, or the start offset. It returns 0 for an
+// unknown queue.
 func (f *Front) OffsetAt(q QueueRef, ms int64, upper bool) (int64, error) {
 	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
@@ -222,16 +225,16 @@ func (f *Front) OffsetAt(q QueueRef, ms int64, upper bool) (int64, error) {
 	return int64(max(behind-1, b.Start)), unknownIsEmpty(err)
 }
 
-// partition is the number that Kafka's clients have for a queue.
+// partition returns a queue's Kafka partition number.
 func (f *Front) partition(q QueueRef) (int32, bool) {
 	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
 	return at.queue.Number, err == nil
 }
 
-// isUpper reads the boundary type of a search by time; its case does not matter (class BoundaryType).
+// isUpper parses the boundary type of a search by time, ignoring case (class BoundaryType).
 func isUpper(boundary string) bool { return strings.EqualFold(boundary, "UPPER") }
 
-// unknownIsEmpty takes unknown topics and queues for empty ones, as upstream's store does when it is asked for offsets.
+// unknownIsEmpty treats unknown topics and queues as empty, as Apache RocketMQ's store does for offset queries.
 func unknownIsEmpty(err error) error {
 	switch code, _ := Explain(err); code {
 	case remoting.TopicNotExist, remoting.InvalidParameter:
@@ -247,7 +250,7 @@ func (r *request) queue(fields *remoting.FieldReader) QueueRef {
 	}
 }
 
-// offset is the answer that carries one offset, or a failure.
+// offset builds a response with one offset, or an error response.
 func (r *request) offset(offset int64, err error) *remoting.Command {
 	if err != nil {
 		return r.failure(err)

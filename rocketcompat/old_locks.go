@@ -8,18 +8,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Nodes of the first releases keep the locks of a group in the shards of the queues, and read them nowhere else. As long as one of them may run, which is
-// below feature level 4, all nodes do so. Afterwards the leader of such a shard takes over what that has, tells it to the group's coordinator and
-// deletes it. A record that is there always counts: it is deleted before anybody hears of what has changed since.
+// Nodes below feature level 4 store a group's locks on the shards of the queues, and read them only there. While such a
+// node may be running, all nodes do the same. Afterwards the leader of each shard loads its legacy record, stores it on
+// the group's coordinator and deletes it. An existing record is always authoritative, because it is deleted before any
+// later change becomes visible.
 //
-// This file can be deleted, together with the calls of what is in it, when no cluster is upgraded from feature level 3 any more.
+// This file and its call sites can be deleted once upgrades from feature level 3 are not supported.
 
-// oldLockRecords begins the keys of these records; the group's name follows.
+// legacyLockRecords is the key prefix of these records, followed by the group name.
 const oldLockRecords = "rocketmq.locks/"
 
 const oldLockVersion = 1
 
-// readOld returns what the queues' shard has of a group's locks. old says that they are kept there, or may be.
+// readLegacy returns a group's locks as stored on the queues' shard. old reports whether they are, or may be, stored
+// there.
 func (s *shardLocks) readOld(name string, oldNodes bool) (kept []group.QueueLock, old bool, err error) {
 	record, found := s.store.State(oldLockRecords + name)
 	if !found {
@@ -32,7 +34,7 @@ func (s *shardLocks) readOld(name string, oldNodes bool) (kept []group.QueueLock
 	return kept, true, err
 }
 
-// keepOld stores a group's locks in the queues' shard; none is no record.
+// persistLegacy stores a group's locks on the queues' shard. An empty list deletes the record.
 func (s *shardLocks) keepOld(ctx context.Context, name string, kept []group.QueueLock) error {
 	c := rocketcore.NewChange(s.leadership)
 	if len(kept) > 0 {
@@ -45,6 +47,6 @@ func (s *shardLocks) keepOld(ctx context.Context, name string, kept []group.Queu
 
 func (n lockNode) oldNodes() bool { return !controller.CoordinatedLocks(n.cluster.Image()) }
 
-// awaitMetadata returns when oldNodes goes by all that was committed before. Otherwise a leader that has yet to hear of the last upgrade would miss what the
-// one before it has told coordinators.
+// awaitMetadata waits until oldNodes reflects all metadata committed before the call. Otherwise a leader that has not
+// seen the last upgrade would miss the locks that its predecessor stored on coordinators.
 func (n lockNode) awaitMetadata(ctx context.Context) error { return n.cluster.Barrier(ctx) }

@@ -11,36 +11,37 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Nodes of the first releases ask no coordinator who takes part in a group: each announces its clients to all others. As long as one of them is
-// heard, all nodes of the cluster do so, and coordinators are not followed. This file and allShards can be deleted when no cluster is upgraded
-// from feature level 2 any more.
+// Nodes at feature level 2 do not query coordinators for group membership: each announces its clients to all other
+// nodes. While such a node is announcing, all nodes do the same and do not follow coordinators. This file and allShards
+// can be deleted once upgrades from feature level 2 are not supported.
 
-// announcements are what nodes tell each other then. Guarded by peers.mu.
+// announcements is the state of that protocol. It is guarded by peers.mu.
 type announcements struct {
-	id   uint64                              // of this front's: what others know of an earlier one is void
-	to   map[image.NodeID]context.CancelFunc // the nodes that are told
+	id   uint64                              // incarnation of this front; invalidates the state of earlier ones on other nodes
+	to   map[image.NodeID]context.CancelFunc // the nodes that receive announcements
 	from map[image.NodeID]announcer
 }
 
 // announcer is a node that announces its clients.
 type announcer struct {
 	id, messages uint64
-	old          bool       // it does so by itself
-	start        image.UUID // of the node that was heard: with the next one it may have been upgraded
+	old          bool       // it is a legacy node
+	start        image.UUID // the node's incarnation; its next one may be upgraded
 }
 
 const (
-	// silence is how long a node hears nothing if nothing changes. One that took this node for dead has forgotten its clients, and says
-	// so to the next message.
+	// silence is the keepalive interval when nothing changes. A node that considered this one dead has dropped its
+	// clients, and reports that in response to the next message.
 	silence = 3 * time.Second
-	// announceAgain is when everything is told again: old nodes forget clients of which they hear nothing for two minutes.
+	// announceAgain is the interval of full announcements. Legacy nodes drop clients that have not been announced for
+	// two minutes.
 	announceAgain = 30 * time.Second
 )
 
-// HasOldPeers says whether the cluster has old nodes, so that coordinators can't know all clients.
+// HasOldPeers reports whether the cluster has legacy nodes, in which case coordinators do not know all clients.
 func (f *Front) HasOldPeers() bool { return f.oldPeers.Load() }
 
-// findOld finds out whether the cluster has old nodes.
+// findOld checks whether the cluster has legacy nodes.
 func (n *peers) findOld() bool {
 	img, found := n.front.cluster.Image(), false
 	n.mu.Lock()
@@ -53,7 +54,7 @@ func (n *peers) findOld() bool {
 	return found
 }
 
-// announce has all nodes told of the clients that are connected here, and forgets nodes that are gone together with their clients.
+// announce starts announcing the local clients to all nodes, and drops departed nodes and their clients.
 func (n *peers) announce() {
 	clients, begun := n.front.lists.begin(allShards)
 	if begun {
@@ -83,7 +84,8 @@ func (n *peers) announce() {
 	}
 }
 
-// endAnnouncements is for when the last old node is gone. What was heard holds until the coordinators know better.
+// endAnnouncements is called when the last legacy node is gone. Announced clients remain valid until the coordinators'
+// lists replace them.
 func (n *peers) endAnnouncements() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,7 +96,7 @@ func (n *peers) endAnnouncements() {
 	n.front.lists.end(allShards)
 }
 
-// announceTo tells one node. What does not arrive is told again, together with all the rest.
+// announceTo sends announcements to one node. After a failure it resends the full list.
 func (n *peers) announceTo(ctx context.Context, node image.NodeID, clients *group.Clients) {
 	var place group.Place
 	var began, written time.Time
@@ -109,7 +111,7 @@ func (n *peers) announceTo(ctx context.Context, node image.NodeID, clients *grou
 		m := &peerMessage{About: aboutClients, Start: n.old.id, Number: number, Anew: changes.Whole, Answers: true}
 		for _, c := range changes.Clients {
 			if len(c.Details) == 0 {
-				c.Details, _ = json.Marshal(clientState{Session: c.Session}) // it can't fail
+				c.Details, _ = json.Marshal(clientState{Session: c.Session}) // cannot fail
 			}
 			m.Clients = append(m.Clients, c.Details)
 		}
@@ -118,15 +120,15 @@ func (n *peers) announceTo(ctx context.Context, node image.NodeID, clients *grou
 		sending, cancel := context.WithTimeout(ctx, peerTimeout)
 		if _, err := n.send(sending, node, m); err != nil {
 			place = group.Place{}
-			<-sending.Done() // at once it would have no better luck
+			<-sending.Done() // back off before retrying
 		}
 		cancel()
 	}
 }
 
-var errUnknownPeer = errors.New("nothing is known of that node's clients yet")
+var errUnknownPeer = errors.New("no full client list has been received from that node yet")
 
-// hearAnnounced takes in what another node says of its clients.
+// applyAnnouncement applies another node's announcement of its clients.
 func (n *peers) hearAnnounced(from image.NodeID, m *peerMessage) error {
 	changed := make([]group.Client, len(m.Clients))
 	for i, b := range m.Clients {
@@ -148,7 +150,7 @@ func (n *peers) hearAnnounced(from image.NodeID, m *peerMessage) error {
 	case n.ctx.Err() != nil:
 		return n.ctx.Err()
 	case !anew && known.messages >= m.Number:
-		return nil // it was overtaken by one that says all that this one says
+		return nil // superseded by a newer message
 	case anew && !m.Anew:
 		return errUnknownPeer
 	}
@@ -171,14 +173,14 @@ func (n *peers) hearAnnounced(from image.NodeID, m *peerMessage) error {
 	return nil
 }
 
-// others are the nodes that serve RocketMQ's clients besides this one.
+// others returns the other nodes that serve RocketMQ clients.
 func (n *peers) others() []image.NodeID {
 	return slices.DeleteFunc(n.front.Serving(), func(id image.NodeID) bool { return id == n.front.cluster.NodeID() })
 }
 
 func anyGroup(string) bool { return true }
 
-// loseAllBut forgets the clients of a node that are not among those that it has named.
+// loseAllBut removes a node's clients that are not in named.
 func (n *peers) loseAllBut(node image.NodeID, named map[group.ClientKey]bool) {
 	for _, key := range n.front.clients.remote(anyGroup) {
 		if image.NodeID(key.Node) == node && !named[key] {

@@ -9,73 +9,77 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Options are the settings and bounds of a Front.
+// Options are the settings and limits of a Front.
 type Options struct {
 	// ClusterName is the cluster's name for RocketMQ clients.
 	ClusterName string
-	// Region is put into MSG_REGION of send answers and delivered messages.
+	// Region is the value of MSG_REGION in send responses and delivered messages.
 	Region string
-	// TraceOn is put into TRACE_ON: whether clients with message trace should trace.
+	// TraceOn is the value of TRACE_ON, which tells clients with message tracing enabled whether to trace.
 	TraceOn bool
-	// TraceTopic creates the topic for clients' message traces when a client asks for its route (traceTopicEnable).
+	// TraceTopic creates the topic for client message traces when a client requests its route (traceTopicEnable).
 	TraceTopic bool
 	// AutoCreate creates a topic with its first message (autoCreateTopicEnable).
 	AutoCreate bool
-	// NoAutoCreateGroups serves only those groups of consumers that were set up or that were there before (autoCreateSubscriptionGroup=false).
+	// NoAutoCreateGroups serves only consumer groups that were created explicitly or already exist
+	// (autoCreateSubscriptionGroup=false).
 	NoAutoCreateGroups bool
 	// NoOrderRoutes leaves ORDER_TOPIC_CONFIG out of routes (orderMessageEnable=false).
 	NoOrderRoutes bool
 	// ColdReads limit pulls of old messages.
 	ColdReads ColdReadOptions
-	// DefaultQueues is the number of queues that TBW102 shows per broker; a new topic gets this many or what the client
-	// asks for, whichever is less (defaultTopicQueueNums).
+	// DefaultQueues is the number of queues per broker in the route of TBW102. A new topic gets this many or the number
+	// that the client requests, whichever is less (defaultTopicQueueNums).
 	DefaultQueues int32
-	// Topics are the settings of topics that have none of their own. Their MaxMessageBytes bound the body of a message or of a batch as
-	// sent (maxMessageSize).
+	// Topics holds the default topic settings. MaxMessageBytes limits the body of a message or batch as sent
+	// (maxMessageSize).
 	Topics image.Settings
-	// MaxExpandedBytes bounds a body that the client compressed, once it is expanded. A message must fit into one frame.
+	// MaxExpandedBytes limits the decompressed size of a body that the client compressed. A message must fit into one
+	// frame.
 	MaxExpandedBytes int
 	// MaxBatch bounds the messages of one batch.
 	MaxBatch int
-	// PullMessages and PullBytes bound one pull answer, whatever the client asks for (maxTransferCountOnMessageInMemory). One message is
-	// always returned.
+	// PullMessages and PullBytes limit a pull response, regardless of the client's limits
+	// (maxTransferCountOnMessageInMemory). At least one message is always returned.
 	PullMessages int
 	PullBytes    int
 	// QueryMessages bounds the messages that a query by key returns (maxMsgsNumBatch).
 	QueryMessages int
-	// MaxPopped bounds the messages of a queue that a group's consumers have popped and not acknowledged.
+	// MaxPopped limits a group's popped but unacknowledged messages per queue.
 	MaxPopped int
 	// MaxSuspend bounds how long a pull is held.
 	MaxSuspend time.Duration
-	// YoungQueueBytes says which queues count as young: a new group starts at offset 0 of a queue that still has it and
-	// is no larger, whatever the client prefers (upstream asks whether offset 0 is still in memory).
+	// YoungQueueBytes is the maximum size of a young queue. A new group starts at offset 0 of a young queue that still
+	// has that offset, regardless of the client's setting. Apache RocketMQ checks instead whether offset 0 is still in
+	// memory.
 	YoungQueueBytes int64
 	// DelayLevels are the delays of levels 1, 2, … (messageDelayLevel).
 	DelayLevels message.DelayLevels
-	// ClientExpiry is how long a client may be silent (channelExpiredTimeout).
+	// ClientExpiry is the heartbeat timeout (channelExpiredTimeout).
 	ClientExpiry time.Duration
-	// FailureMemory is how long the record of a failed message is kept after its group has consumed past the message. Until then a consumer that
-	// reports the same failure again changes nothing.
+	// FailureMemory is how long the record of a failed message is retained after its group has consumed past it. During
+	// that time, duplicate reports of the failure are ignored.
 	FailureMemory time.Duration
-	// LockExpiry is how long a queue stays locked for an orderly consumer that does not ask again (rebalanceLockMaxLiveTime).
-	// Clients ask every 20 s and go on for 30 s without an answer: below that, two of them may consume one queue at once.
+	// LockExpiry is how long an orderly consumer's queue lock lasts without renewal (rebalanceLockMaxLiveTime). Clients
+	// renew every 20 s and keep consuming for 30 s without a response, so with a lower value two clients can consume
+	// one queue at once.
 	LockExpiry time.Duration
 	// MaxLocks bounds the queue locks that are held in one shard.
 	MaxLocks int
-	// TransactionTimeout is how old a prepared message is when its producer is asked about it for the first time (transactionTimeOut); a message may
-	// have its own (CHECK_IMMUNITY_TIME_IN_SECONDS).
+	// TransactionTimeout is the age of a half message at its first transaction check (transactionTimeOut). A message
+	// can override it (CHECK_IMMUNITY_TIME_IN_SECONDS).
 	TransactionTimeout time.Duration
-	// TransactionInterval is the time between two questions (transactionCheckInterval).
+	// TransactionInterval is the time between transaction checks (transactionCheckInterval).
 	TransactionInterval time.Duration
-	// TransactionChecks is how many times producers are asked before the message is discarded (transactionCheckMax).
+	// TransactionChecks is the number of checks after which the message is discarded (transactionCheckMax).
 	TransactionChecks int
-	// RejectTransactions refuses transactional messages (rejectTransactionMessage).
+	// RejectTransactions rejects transactional messages (rejectTransactionMessage).
 	RejectTransactions bool
-	// MetadataWait bounds the wait for a topic's creation.
+	// MetadataWait is the timeout for metadata changes, such as creating a topic.
 	MetadataWait time.Duration
 }
 
-// DefaultOptions returns the defaults: upstream's, where it has them.
+// DefaultOptions returns the defaults, which are Apache RocketMQ's where it has an equivalent.
 func DefaultOptions() Options {
 	return Options{
 		ClusterName:      DefaultClusterName,
@@ -102,18 +106,18 @@ func DefaultOptions() Options {
 
 		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15,
 
-		MetadataWait: 2500 * time.Millisecond, // clients give up after 3 s
+		MetadataWait: 2500 * time.Millisecond, // clients time out after 3 s
 	}
 }
 
-// defaultTopics are Kafka's, with upstream's limit of a message.
+// defaultTopics returns Kafka's topic defaults with Apache RocketMQ's message size limit.
 func defaultTopics() image.Settings {
 	s := image.DefaultSettings()
 	s.MaxMessageBytes = 4 << 20
 	return s
 }
 
-// Validate reports the first option that makes no sense.
+// Validate returns an error for the first invalid option.
 func (o Options) Validate() error {
 	switch {
 	case o.ClusterName == "":
@@ -133,7 +137,7 @@ func (o Options) Validate() error {
 	case o.LockExpiry <= 0 || o.MaxLocks < 1:
 		return fmt.Errorf("rocketcompat: LockExpiry and MaxLocks must be positive")
 	case len(o.DelayLevels) == 0 || slices.Min(o.DelayLevels) < 0:
-		return fmt.Errorf("rocketcompat: DelayLevels are %v, there must be one, and none negative", o.DelayLevels)
+		return fmt.Errorf("rocketcompat: DelayLevels is %v; it must not be empty or contain negative delays", o.DelayLevels)
 	case o.TransactionTimeout <= 0 || o.TransactionInterval <= 0 || o.TransactionChecks < 1:
 		return fmt.Errorf("rocketcompat: TransactionTimeout, TransactionInterval and TransactionChecks must be positive")
 	case o.ClientExpiry <= 0 || o.MetadataWait <= 0:

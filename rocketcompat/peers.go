@@ -18,18 +18,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Peers reaches the fronts of the cluster's other nodes. Package broker implements it.
+// Peers is the transport to the fronts of the cluster's other nodes. Package broker implements it.
 type Peers interface {
-	// Ask sends a message to another node's front and returns what its Answer says. Bulk messages don't hold up others. An error is
-	// rocketcore.ErrUnknownOutcome if the other node may have done what the message says.
+	// Call sends a message to another node's front and returns the result of its ServePeer. Bulk messages do not block
+	// other messages. The error is rocketcore.ErrUnknownOutcome if the other node may have processed the message.
 	Ask(ctx context.Context, node image.NodeID, bulk bool, message []byte) ([]byte, error)
-	// Clients returns what has changed since a place in the list of clients that the coordinator of a shard's groups has gathered, or nothing
-	// after a while.
+	// Clients returns the changes after a cursor in the client list of a shard's group coordinator. It returns an empty
+	// result if nothing changes before a timeout.
 	Clients(ctx context.Context, shard image.ShardID, after group.Place) (group.Changes, error)
 }
 
-// peers connects the front to those of the cluster's other nodes. Every node knows all clients and reaches them
-// (remote_clients.go, remote_session.go), and a request that comes to the wrong node is forwarded (forward.go).
+// peers connects the front to the fronts of other nodes. Every node knows and can reach all clients (remote_clients.go,
+// remote_session.go), and forwards requests that arrive at the wrong node (forward.go).
 type peers struct {
 	front *Front
 	way   Peers
@@ -37,25 +37,25 @@ type peers struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	pushes  chan struct{} // holds a token for each push that is under way
+	pushes  chan struct{} // semaphore for in-flight pushes
 
 	commits  remoteCommits
-	flushing chan struct{} // holds a token while some of them are on their way
+	flushing chan struct{} // holds a token while commits are being flushed
 
 	mu       sync.Mutex                           // guards the rest
-	followed map[image.ShardID]context.CancelFunc // whose coordinators are followed
-	heard    map[image.ShardID]chan struct{}      // closed when all was heard once that the coordinator knows
+	followed map[image.ShardID]context.CancelFunc // shards whose coordinators are followed
+	heard    map[image.ShardID]chan struct{}      // closed once the coordinator's full list has been received
 	old      announcements
 }
 
 const (
-	// maxPushes bounds what is being pushed to clients of other nodes.
+	// maxPushes limits the in-flight pushes to clients of other nodes.
 	maxPushes = 256
-	// peerTimeout bounds the wait for another node, but where a client is asked.
+	// peerTimeout is the timeout for requests to another node, except those relayed to a client.
 	peerTimeout = 2 * time.Second
 )
 
-// Join lets the front work together with those of other nodes, until Close. It must come before the first request.
+// Join connects the front to the fronts of other nodes until Close. It must be called before the first request.
 func (f *Front) Join(way Peers) {
 	f.peers = newPeers(f, way)
 	f.peers.running.Go(f.peers.run)
@@ -71,7 +71,7 @@ func newPeers(f *Front, way Peers) *peers {
 	return n
 }
 
-// lookInterval is how often to see whether shards or nodes have come or gone.
+// refreshInterval is how often to check for added or removed shards and nodes.
 const lookInterval = time.Second
 
 func (n *peers) run() {
@@ -81,7 +81,7 @@ func (n *peers) run() {
 	}
 }
 
-// close ends what Join began.
+// close stops the goroutines that Join started.
 func (n *peers) close() {
 	if n != nil {
 		n.mu.Lock()
@@ -91,7 +91,7 @@ func (n *peers) close() {
 	}
 }
 
-// goes runs f on a goroutine that Close waits for; false after Close.
+// spawn runs f on a goroutine that Close waits for. It returns false after Close.
 func (n *peers) goes(f func()) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -102,39 +102,41 @@ func (n *peers) goes(f func()) bool {
 	return true
 }
 
-// subject says what a message is about.
+// subject is the type of a peerMessage.
 type subject string
 
 const (
-	aboutRequest subject = "request" // a client's, which the other node leads to an answer
-	aboutClient  subject = "client"  // a command for a client that is connected there
-	aboutClients subject = "clients" // who is connected here
+	aboutRequest subject = "request" // a client request forwarded to the leader
+	aboutClient  subject = "client"  // a command for a client connected to the receiver
+	aboutClients subject = "clients" // an announcement of the sender's clients
 )
 
-// A peerMessage goes from one node's front to another's: this as JSON, followed by a command of the remoting protocol.
+// A peerMessage is sent from one node's front to another's. It is encoded as JSON, followed by a remoting command.
 type peerMessage struct {
 	About subject `json:"about"`
 
-	// Of a request: who asks, and how the client came in.
+	// For a request: the client's session and endpoint.
 	Session  int64          `json:"session,omitempty"`
 	Client   netip.AddrPort `json:"client,omitzero"`
 	Local    netip.AddrPort `json:"local,omitzero"`
 	Listener string         `json:"listener,omitempty"`
 	Shard    image.ShardID  `json:"shard"`
-	// Principal is who the client is; "" from nodes that don't know, whose clients are anonymous here.
+	// Principal is the client's principal. It is "" from nodes that do not report it, whose clients are treated as
+	// anonymous.
 	Principal string `json:"principal,omitempty"`
 
-	// Of clients: the sender's incarnation, the message's number, whether it lists all clients, and what has changed.
+	// For an announcement: the sender's incarnation, the sequence number, whether the list is complete, and the
+	// changes.
 	Start   uint64            `json:"life,omitempty"` // of the sender
 	Number  uint64            `json:"number,omitempty"`
 	Anew    bool              `json:"anew,omitempty"`
 	Clients []json.RawMessage `json:"clients,omitempty"`
-	Answers bool              `json:"answers,omitempty"` // the sender tells of its clients because old nodes do
+	Answers bool              `json:"answers,omitempty"` // the sender announces only because legacy nodes do
 
 	command *remoting.Command
 }
 
-var errPeerMessage = errors.New("the message is cut off")
+var errPeerMessage = errors.New("truncated peer message")
 
 // encode writes the length of the JSON (4 bytes), the JSON, and the command's frame if there is one.
 func (l *peerMessage) encode() ([]byte, error) {
@@ -162,7 +164,7 @@ func decodePeerMessage(b []byte) (*peerMessage, error) {
 	return l, err
 }
 
-// appendCommand appends a command with its body; none is nothing.
+// appendCommand appends a command and its body. A nil command appends nothing.
 func appendCommand(b []byte, c *remoting.Command) ([]byte, error) {
 	if c == nil {
 		return b, nil
@@ -181,7 +183,7 @@ func decodeCommand(b []byte) (*remoting.Command, error) {
 	return remoting.Decode(b[4:])
 }
 
-// send writes to another node and returns the command with which it answers, nil if with none.
+// send sends a message to another node and returns the command in its response, or nil if there is none.
 func (n *peers) send(ctx context.Context, to image.NodeID, l *peerMessage) (*remoting.Command, error) {
 	b, err := l.encode()
 	if err != nil {
@@ -198,7 +200,7 @@ func (n *peers) ask(ctx context.Context, to image.NodeID, bulk bool, encoded []b
 	return decodeCommand(answer)
 }
 
-// Answer answers a message of another node's front.
+// ServePeer handles a message from another node's front.
 func (f *Front) Answer(ctx context.Context, from image.NodeID, b []byte) ([]byte, error) {
 	l, err := decodePeerMessage(b)
 	switch {
@@ -219,10 +221,10 @@ func (f *Front) Answer(ctx context.Context, from image.NodeID, b []byte) ([]byte
 	case l.About == aboutRequest:
 		return appendCommand(nil, f.serveForwarded(ctx, from, l))
 	}
-	return nil, fmt.Errorf("a message about %q is not understood", l.About)
+	return nil, fmt.Errorf("unknown peer message type %q", l.About)
 }
 
-// reach gives one of this node's clients a command that another node has for it.
+// reach relays another node's command to a local client.
 func (f *Front) reach(ctx context.Context, l *peerMessage) (*remoting.Command, error) {
 	found, ok := f.numbered.Load(l.Session)
 	switch {

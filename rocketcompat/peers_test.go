@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// nobody is the way to nodes that are out of reach.
+// unreachablePeers is a transport on which every call fails.
 type nobody struct{}
 
 func (nobody) Ask(context.Context, image.NodeID, bool, []byte) ([]byte, error) {
@@ -25,7 +25,7 @@ func (nobody) Clients(context.Context, image.ShardID, group.Place) (group.Change
 	return group.Changes{}, errors.New("out of reach")
 }
 
-// clientsMessage says that clients of group g are connected; an empty id is one that is gone.
+// clientsMessage announces connected clients of group g. An empty id is a disconnected client.
 func clientsMessage(t *testing.T, start, number uint64, anew bool, ids ...string) []byte {
 	t.Helper()
 	l := &peerMessage{About: aboutClients, Start: start, Number: number, Anew: anew}
@@ -44,10 +44,11 @@ func clientsMessage(t *testing.T, start, number uint64, anew bool, ids ...string
 	return b
 }
 
-// TestOldNodesAnnounceClients: what another node says last is what counts, and a node that starts anew has none of its old clients.
+// TestOldNodesAnnounceClients checks that a node's latest announcement wins, and that a restarted node loses its
+// previous clients.
 func TestOldNodesAnnounceClients(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
-	n.front.peers = newPeers(n.front, nobody{}) // and nobody looks which nodes there are
+	n.front.peers = newPeers(n.front, nobody{}) // without the refresh goroutine
 	for _, step := range []struct {
 		what    string
 		message []byte
@@ -71,7 +72,7 @@ func TestOldNodesAnnounceClients(t *testing.T) {
 	}
 }
 
-// TestBadPeerMessages: what makes no sense is an error, whatever it is cut off at.
+// TestBadPeerMessages checks that a malformed message is an error, wherever it is truncated.
 func TestBadPeerMessages(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	pull := &peerMessage{About: aboutRequest, Session: 1, Listener: "ROCKETMQ", command: pullRequest("T", 0, 0)}
@@ -99,7 +100,7 @@ func TestBadPeerMessages(t *testing.T) {
 	}
 }
 
-// oldNode takes in what it is told as the first releases did, but for the first message.
+// oldNode accepts announcements as a legacy node does, except for the first message.
 type oldNode struct {
 	nobody
 	told chan *peerMessage
@@ -117,8 +118,8 @@ func (o *oldNode) Ask(_ context.Context, _ image.NodeID, _ bool, message []byte)
 	return nil, nil
 }
 
-// TestOldNodesAreTold: as soon as an old node announces its clients, this one announces its own, those that were there before, too. What did not
-// arrive is told again.
+// TestClientsAreAnnouncedToOldNodes checks that once a legacy node announces its clients, this node announces its own,
+// including existing ones, and resends lost announcements.
 func TestOldNodesAreTold(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	old := &oldNode{told: make(chan *peerMessage, 10)}
@@ -149,7 +150,7 @@ func TestOldNodesAreTold(t *testing.T) {
 	}
 }
 
-// TestForwardedPullsBringSubscriptions: the leader of a queue may know nothing of a client that has come to another node.
+// TestForwardedPullsCarrySubscriptions covers a queue leader that does not know a client connected to another node.
 func TestForwardedPullsBringSubscriptions(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	s := &fakeSession{name: "m"}

@@ -11,29 +11,31 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// What clients need for a request, by the same rules as Kafka's clients. Every code that is served has a row in permissions; one without is
-// refused where permissions are on. RocketMQ has other words for the same: PUB is Write here, SUB is Read on the topic and on the group, and
-// what administrators need is a permission on the cluster (package org.apache.rocketmq.auth).
+// Authorization of requests, by the same ACLs as for Kafka clients. Every supported code has an entry in permissions;
+// if authorization is enabled, a code without one is denied. RocketMQ's terms map as follows: PUB is Write, SUB is Read
+// on the topic and the group, and admin access is a permission on the cluster (package org.apache.rocketmq.auth).
 //
-// The node to which a client is connected asks before it forwards a request, and the one that serves it asks again: it may know more.
+// The node to which a client is connected authorizes a request before forwarding it. The serving node authorizes it
+// again, because it may have more information.
 
-// need is something that a client has to be allowed.
+// requirement is an operation on a resource for which a client must be authorized.
 type need struct {
 	operation image.Operation
 	resource  image.ResourceType
 	name      string
 }
 
-// needing says what a request needs.
+// requirementsFunc returns the requirements of a request.
 type needing func(r *request) []need
 
-// permission is a row of the table.
+// permission is an entry of the permissions table.
 type permission struct {
-	says string // in words, for docs/compatibility-rocketmq.md
+	says string // description for docs/compatibility-rocketmq.md
 	of   needing
 }
 
-// refusedTo says why a client may not make a request, nil if it may. Requests without a row need what nobody has but super users.
+// authorize returns an error if the client is not authorized for a request. Requests without a table entry are allowed
+// only for super users.
 func (f *Front) refusedTo(r *request, served bool) error {
 	if !served || !f.permissionsOn() {
 		return nil
@@ -48,17 +50,18 @@ func (r *request) needs() []need {
 	return []need{{image.All, image.ClusterResource, image.ClusterName}}
 }
 
-// askExplain ends the sentence of every refusal by the authorizer.
+// explainHint is the suffix of every authorization error. Unauthorized matches it.
 const askExplain = " (duolog acl explain says why)"
 
-// Unauthorized tells a refusal by the authorizer from others with the same code, such as that of a read-only topic.
+// Unauthorized distinguishes an authorization failure from other errors with the same code, such as a write to a
+// read-only topic.
 func Unauthorized(code remoting.ResponseCode, remark string) bool {
 	return code == remoting.NoPermission && strings.HasSuffix(remark, askExplain)
 }
 
 func (f *Front) permissionsOn() bool { return f.authorizer != nil && f.authorizer.Settings().On }
 
-// allowed refuses a request whose client lacks something.
+// require returns an error unless the client is authorized for all requirements.
 func (r *request) allowed(needed ...need) error {
 	if !r.front.permissionsOn() {
 		return nil
@@ -66,13 +69,13 @@ func (r *request) allowed(needed ...need) error {
 	img, who := r.front.cluster.Image(), r.who()
 	for _, n := range needed {
 		if !r.front.authorizer.May(img, who, n.operation, n.resource, n.name) {
-			return refuse(remoting.NoPermission, "%s may not %v %v %q"+askExplain, clip(who.Principal), n.operation, n.resource, clip(n.name))
+			return refuse(remoting.NoPermission, "%s is not authorized to %v %v %q"+askExplain, clip(who.Principal), n.operation, n.resource, clip(n.name))
 		}
 	}
 	return nil
 }
 
-// who is the client that makes a request, to whichever node it is connected.
+// authClient returns the client of a request, whichever node it is connected to.
 func (r *request) who() authorizer.Client {
 	listener := ""
 	if r.forwarded != nil {
@@ -83,12 +86,13 @@ func (r *request) who() authorizer.Client {
 	return authorizer.Client{Principal: r.principal, Address: r.client().Addr(), Listener: listener}
 }
 
-// topicNeed is what a topic needs. The topics that a group gets failed messages from belong to the group.
+// topicRequirement returns the requirement for an operation on a topic. Retry and dead-letter topics are authorized as
+// their group.
 func (f *Front) topicNeed(o image.Operation, name string) need {
 	for _, prefix := range []string{image.RetryPrefix, image.DeadLetterPrefix} {
 		if group, ok := strings.CutPrefix(name, prefix); ok {
 			if o == image.Write {
-				o = image.Read // consumers send back what they fail to consume
+				o = image.Read // consumers send failed messages back to these topics
 			}
 			return need{o, image.GroupResource, group}
 		}
@@ -107,7 +111,8 @@ func onCluster(o image.Operation) permission {
 	return permission{o.String() + " on the cluster", func(*request) []need { return []need{{o, image.ClusterResource, image.ClusterName}} }}
 }
 
-// onTopic is for requests that name a topic in a field. No name may mean all topics, and only a rule about all allows it.
+// onTopic is for requests that name a topic in a field. An empty name can mean all topics, and only a wildcard ACL
+// allows it.
 func onTopic(o image.Operation, field string) permission {
 	return permission{o.String() + " on the topic", func(r *request) []need {
 		name, _ := r.Fields.Get(field)
@@ -122,23 +127,23 @@ func onGroup(o image.Operation, field string) permission {
 	}}
 }
 
-// ifNamed is for a field that clients may leave out.
+// ifNamed makes a permission apply only if its optional field is present.
 func (p permission) ifNamed() permission {
 	return permission{p.says, func(r *request) []need {
 		return slices.DeleteFunc(p.of(r), func(n need) bool { return n.name == "" })
 	}}
 }
 
-// and joins what a request needs.
+// and combines two permissions.
 func (p permission) and(q permission) permission {
 	return permission{p.says + ", " + q.says, func(r *request) []need { return append(p.of(r), q.of(r)...) }}
 }
 
-// toolsGroup is the group in whose name tools look at messages (MixAll.TOOLS_CONSUMER_GROUP).
+// toolsGroup is the consumer group that tools use to read messages (MixAll.TOOLS_CONSUMER_GROUP).
 const toolsGroup = "TOOLS_CONSUMER"
 
-// pulling asks of a tool that commits nothing what a Fetch asks of Kafka's clients.
-var pulling = permission{"Read on the topic, and on the group unless that is " + toolsGroup + " and nothing is committed", func(r *request) []need {
+// pullPermission is the permission for pulls. A tool that commits no offset needs only the permission of a Kafka Fetch.
+var pulling = permission{"Read on the topic, and on the group unless it is " + toolsGroup + " and no offset is committed", func(r *request) []need {
 	fields := r.Reader()
 	group, topic := fields.OptionalString("consumerGroup"), r.front.topicNeed(image.Read, fields.OptionalString("topic"))
 	if group == toolsGroup && fields.OptionalInt32("sysFlag", 0)&remoting.PullCommitOffset == 0 {
@@ -147,9 +152,9 @@ var pulling = permission{"Read on the topic, and on the group unless that is " +
 	return []need{{image.Read, image.GroupResource, group}, topic}
 }}
 
-// sending needs Write on a topic, and Create where it makes the topic.
+// sendPermission requires Write on a topic, and Create if the send creates the topic.
 func sending(field string) permission {
-	return permission{"Write on the topic, Create if it makes the topic", func(r *request) []need {
+	return permission{"Write on the topic, Create if the send creates the topic", func(r *request) []need {
 		name, _ := r.Fields.Get(field)
 		n := r.front.topicNeed(image.Write, name)
 		if _, exists := r.front.resolve(r.front.cluster.Image(), name); exists || n.resource != image.TopicResource || !r.front.options().AutoCreate {
@@ -159,7 +164,7 @@ func sending(field string) permission {
 	}}
 }
 
-// creating is Create on the cluster, where the client has that, or else on the topic.
+// createRequirement returns Create on the cluster if the client has it, and otherwise Create on the topic.
 func (r *request) creating(topic string) need {
 	all := need{image.Create, image.ClusterResource, image.ClusterName}
 	if r.front.authorizer.Sees(r.front.cluster.Image(), r.who(), all.operation, all.resource, all.name) {
@@ -168,7 +173,7 @@ func (r *request) creating(topic string) need {
 	return need{image.Create, image.TopicResource, topic}
 }
 
-// setup is what setting up topics needs.
+// setupRequirements returns the requirements for creating or updating topics.
 func (r *request) setup(topics ...string) (needed []need) {
 	for _, name := range topics {
 		if t, exists := r.front.resolve(r.front.cluster.Image(), name); exists {
@@ -188,7 +193,7 @@ func setsUpTopic(r *request) []need {
 func setsUpTopics(r *request) []need {
 	var list remoting.TopicConfigList
 	if remoting.DecodeBody(r.Body, &list) != nil {
-		return nil // the handler says what is wrong
+		return nil // the handler reports the error
 	}
 	var names []string
 	for _, t := range list.Topics {
@@ -216,7 +221,7 @@ func setsUpGroups(r *request) (needed []need) {
 	return needed
 }
 
-// beats are the groups and topics of a client's heartbeat.
+// heartbeatRequirements covers the groups and topics of a heartbeat.
 func beats(r *request) (needed []need) {
 	beat, err := remoting.DecodeHeartbeat(r.Body)
 	if err != nil {
@@ -231,7 +236,7 @@ func beats(r *request) (needed []need) {
 	return needed
 }
 
-// locks are the group and the topics whose queues it wants to lock.
+// lockRequirements covers the group and the topics of a lock request.
 func locksQueues(r *request) []need {
 	asked, err := remoting.DecodeQueueLocks(r.Body)
 	if err != nil {
@@ -273,7 +278,7 @@ func asksForShare(r *request) []need {
 	return []need{{image.Read, image.GroupResource, q.Group}, r.front.topicNeed(image.Read, q.Topic)}
 }
 
-// decides finds the topic of the transactional message that a producer decides about: what the request says of it is not asked.
+// endTransactionRequirements uses the topic of the stored half message. The topic in the request is not trusted.
 func decides(r *request) []need {
 	fields := r.Reader()
 	e := &EndTransaction{
@@ -284,13 +289,13 @@ func decides(r *request) []need {
 		return nil
 	}
 	topic, found := r.front.topicOfPrepared(e)
-	if !found { // decided, or led by another node, which asks
+	if !found { // already decided, or led by another node, which authorizes the request
 		return nil
 	}
 	return []need{{image.Write, image.TopicResource, topic}}
 }
 
-// deliversEarly goes by the topic of the handle where there is one, as the handler does.
+// deliverDelayedRequirements uses the topic in the handle if there is one, as the handler does.
 func deliversEarly(r *request) []need {
 	handle, _ := r.Fields.Get("handle")
 	if h, err := parseRecallHandle(handle); err == nil {
@@ -299,8 +304,8 @@ func deliversEarly(r *request) []need {
 	return onTopic(image.Alter, "topic").of(r)
 }
 
-// writersOf says which producers may be asked about a transactional message of a topic. Anybody may join a producer group, and the question carries
-// the message.
+// writersOf selects the producers that may receive a transaction check for a topic. Any client can join a producer
+// group, and the check contains the message.
 func (f *Front) writersOf(img *image.Image, id image.UUID) func(*client) bool {
 	topic, exists := img.TopicByID(id)
 	return func(c *client) bool {

@@ -5,7 +5,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// permissions says of every code that is served what a client needs for it.
+// permissions lists the authorization requirements of every supported code.
 var permissions = map[remoting.RequestCode]permission{
 	remoting.SendMessage:        sending("topic"),
 	remoting.SendMessageV2:      sending("b"),
@@ -30,7 +30,7 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.ConsumerSendMessageBack: {"Read on the group and on the message's topic", onGroup(image.Read, "group").of}, // see SendBack.MayRead
 	remoting.HeartBeat:               {"Read on the groups of consumers and on their topics", beats},
 	remoting.UnregisterClient:        onGroup(image.Read, "consumerGroup").ifNamed(),
-	remoting.CheckClientConfig:       nothing("nothing: it looks at an expression"),
+	remoting.CheckClientConfig:       nothing("nothing: it only validates an expression"),
 	remoting.LockBatchMQ:             {"Read on the group and on the topics", locksQueues},
 	remoting.UnlockBatchMQ:           {"Read on the group and on the topics", locksQueues},
 
@@ -41,7 +41,7 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.SearchOffsetByTimestamp: onTopic(image.DescribeOp, "topic"),
 
 	remoting.QueryMessage:      onTopic(image.Read, "topic"),
-	remoting.ViewMessageByID:   onTopic(image.Read, "topic").ifNamed(), // and on the one that the message is in, see viewMessage
+	remoting.ViewMessageByID:   onTopic(image.Read, "topic").ifNamed(), // viewMessage also checks the message's own topic
 	remoting.QueryConsumeQueue: onTopic(image.Read, "topic"),
 
 	remoting.GetRouteInfoByTopic:           {"Describe on the topic", seesRoute},
@@ -63,7 +63,7 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.QueryTopicsByConsumer:       onGroup(image.DescribeOp, "group"),
 	remoting.QuerySubscriptionByConsumer: onGroup(image.DescribeOp, "group"),
 	remoting.QueryConsumeTimeSpan:        onGroup(image.DescribeOp, "group").and(onTopic(image.DescribeOp, "topic")),
-	remoting.QueryCorrectionOffset:       onCluster(image.DescribeOp), // it tells of all groups
+	remoting.QueryCorrectionOffset:       onCluster(image.DescribeOp), // exposes the offsets of all groups
 	remoting.CloneGroupOffset:            onGroup(image.DescribeOp, "srcGroup").and(onGroup(image.Read, "destGroup")),
 	remoting.GetAllConsumerOffset:        onCluster(image.DescribeOp),
 	remoting.GetAllProducerInfo:          onCluster(image.DescribeOp),
@@ -74,7 +74,7 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.InvokeBrokerToResetOffset:       onGroup(image.Read, "group").and(onTopic(image.Read, "topic")),
 	remoting.InvokeBrokerToGetConsumerStatus: onGroup(image.DescribeOp, "group"),
 	remoting.GetConsumerRunningInfo:          onGroup(image.DescribeOp, "consumerGroup"),
-	remoting.ConsumeMessageDirectly:          onGroup(image.Read, "consumerGroup").and(onCluster(image.Alter)), // the message may be of any topic
+	remoting.ConsumeMessageDirectly:          onGroup(image.Read, "consumerGroup").and(onCluster(image.Alter)), // the message can be from any topic
 
 	remoting.UpdateAndCreateSubscriptionGroup:     {"AlterConfigs on the group", setsUpGroup},
 	remoting.UpdateAndCreateSubscriptionGroupList: {"AlterConfigs on the groups", setsUpGroups},
@@ -147,10 +147,10 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.TrimQueue:        onTopic(image.Delete, "topic"),
 	remoting.OfferBackup:      onCluster(image.ClusterAction),
 	remoting.ReadBackup:       onCluster(image.ClusterAction),
-	remoting.GiveUpPort:       nothing("nothing: it is only taken from this machine"),
+	remoting.GiveUpPort:       nothing("nothing: it is accepted only from the local machine"),
 }
 
-// seesRoute: producers look at the template's route to learn where a new topic would be.
+// routeRequirements exempts the template topic, whose route producers read to learn where a new topic would be created.
 func seesRoute(r *request) []need {
 	name, _ := r.Fields.Get("topic")
 	if name == templateTopic || name == "" {

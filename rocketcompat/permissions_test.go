@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// TestEveryCodeNamesItsPermission: whoever serves a code says what clients need for it.
+// TestEveryCodeHasPermission checks that every supported code has an entry in permissions.
 func TestEveryCodeNamesItsPermission(t *testing.T) {
 	for code, e := range table {
 		p, known := permissions[code]
@@ -23,7 +23,7 @@ func TestEveryCodeNamesItsPermission(t *testing.T) {
 	}
 }
 
-// askAbout is a request that names a topic and a group by all the names that requests have for these.
+// genericRequest builds a request that names a topic and a group in every field that any request uses for them.
 func askAbout(code remoting.RequestCode) *remoting.Command {
 	r := remoting.NewRequest(code)
 	for _, name := range []string{"topic", "b"} {
@@ -39,7 +39,7 @@ func askAbout(code remoting.RequestCode) *remoting.Command {
 	return r
 }
 
-// openGuarded is a node to which two clients are connected: one that may do nothing yet, and one that may do everything.
+// openGuarded opens a node with authorization enabled and two clients: one without ACLs and one super user.
 func openGuarded(t *testing.T) (n *testNode, nobody, root *testClient) {
 	t.Helper()
 	n = openNode(t, vfs.NewMemory(), nil)
@@ -48,7 +48,7 @@ func openGuarded(t *testing.T) (n *testNode, nobody, root *testClient) {
 	return n, dial(t, n.listeners[0].Addr().String(), remoting.EncodingJSON), dial(t, n.listeners[1].Addr().String(), remoting.EncodingJSON)
 }
 
-// allow gives User:nobody a rule.
+// allow gives User:nobody an ACL.
 func (n *testNode) allow(o image.Operation, kind image.ResourceType, name string) {
 	n.t.Helper()
 	acl := image.ACL{Pattern: image.Pattern{Type: kind, Match: image.Literal, Name: name},
@@ -60,10 +60,10 @@ func codeOf(answer *remoting.Command) remoting.ResponseCode {
 	return remoting.ResponseCode(answer.Code)
 }
 
-// TestEveryCodeAsks: who has no permission is refused, and a super user is not.
+// TestEveryCodeIsAuthorized checks that a client without ACLs is denied and a super user is not.
 func TestEveryCodeAsks(t *testing.T) {
 	_, nobody, root := openGuarded(t)
-	// A decision is about a message, which has to be there; see TestDecisionsNeedPermission.
+	// END_TRANSACTION needs an existing message; see TestDecisionsNeedPermission.
 	open := []remoting.RequestCode{remoting.CheckClientConfig, remoting.GiveUpPort, remoting.EndTransaction}
 	for code, e := range table {
 		if !e.served {
@@ -74,7 +74,7 @@ func TestEveryCodeAsks(t *testing.T) {
 		}
 		if slices.Contains([]remoting.RequestCode{remoting.GiveUpPort, remoting.OfferBackup, remoting.ReadBackup, remoting.UpdateBrokerConfig,
 			remoting.UpdateNameServerConfig, remoting.UpdateControllerConfig}, code) {
-			continue // refused for other reasons
+			continue // rejected for other reasons
 		}
 		if got := codeOf(root.call(askAbout(code))); got == remoting.NoPermission {
 			t.Errorf("%v: %v for a super user", code, got)
@@ -82,7 +82,7 @@ func TestEveryCodeAsks(t *testing.T) {
 	}
 }
 
-// TestRulesHoldForBothProtocols: what a rule for Kafka's clients allows, RocketMQ's may do.
+// TestACLsApplyToBothProtocols checks that an ACL for Kafka clients also authorizes RocketMQ clients.
 func TestRulesHoldForBothProtocols(t *testing.T) {
 	n, alice, root := openGuarded(t)
 	if code := codeOf(root.call(askAbout(remoting.GetTopicConfig))); code != remoting.TopicNotExist {
@@ -91,7 +91,7 @@ func TestRulesHoldForBothProtocols(t *testing.T) {
 	route := func() remoting.ResponseCode {
 		return codeOf(alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")))
 	}
-	const want = `User:nobody may not Describe Topic "orders" (duolog acl explain says why)`
+	const want = `User:nobody is not authorized to Describe Topic "orders" (duolog acl explain says why)`
 	if answer := alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); codeOf(answer) != remoting.NoPermission || answer.Remark != want {
 		t.Errorf("without a rule: %v %q", codeOf(answer), answer.Remark)
 	}
@@ -114,7 +114,8 @@ func TestRulesHoldForBothProtocols(t *testing.T) {
 	}
 }
 
-// TestDecisionsNeedPermission: who may decide follows from the topic of the message, whatever the request says.
+// TestDecisionsNeedPermission checks that END_TRANSACTION is authorized by the message's topic, not by the topic in the
+// request.
 func TestDecisionsNeedPermission(t *testing.T) {
 	n, nobody, root := openGuarded(t)
 	n.topic("T", 1)
@@ -126,7 +127,7 @@ func TestDecisionsNeedPermission(t *testing.T) {
 	wantCode(t, root.call(end(t, heard, remoting.SysTransactionCommit)), remoting.Success)
 }
 
-// TestMessagesByPositionNeedPermission: so it is for a message that is asked for by its position.
+// TestMessagesByPositionNeedPermission checks that a lookup by position is authorized by the message's topic.
 func TestMessagesByPositionNeedPermission(t *testing.T) {
 	n, nobody, root := openGuarded(t)
 	n.topic("T", 1)
@@ -139,7 +140,8 @@ func TestMessagesByPositionNeedPermission(t *testing.T) {
 	}
 }
 
-// TestSendingBackNeedsTheTopic: else a group could have any message copied to its retry topic, and read it there.
+// TestSendingBackNeedsTheTopic checks that a send-back needs Read on the topic. Otherwise a group could copy any
+// message to its retry topic and read it there.
 func TestSendingBackNeedsTheTopic(t *testing.T) {
 	n, nobody, root := openGuarded(t)
 	n.topic("T", 1)
@@ -151,7 +153,7 @@ func TestSendingBackNeedsTheTopic(t *testing.T) {
 	wantCode(t, nobody.call(sendBackRequest("billing", at, 1)), remoting.Success)
 }
 
-// TestHandlesNeedTheirTopic: a delayed message is delivered early by who may alter the topic that its handle names.
+// TestHandlesNeedTheirTopic checks that early delivery of a delayed message needs Alter on the topic in its handle.
 func TestHandlesNeedTheirTopic(t *testing.T) {
 	n, nobody, _ := openGuarded(t)
 	n.topic("T", 1)
@@ -165,7 +167,8 @@ func TestHandlesNeedTheirTopic(t *testing.T) {
 	wantCode(t, deliver(""), remoting.Success)
 }
 
-// TestOnlyWritersAreAskedAboutTransactions: members of a producer group are asked in turns, and one that may not write gets no turn.
+// TestOnlyWritersGetTransactionChecks checks that the rotation of checks over a producer group skips members without
+// Write permission.
 func TestOnlyWritersAreAskedAboutTransactions(t *testing.T) {
 	n, nobody, root := openGuarded(t)
 	o := n.front.Options()
@@ -184,7 +187,8 @@ func TestOnlyWritersAreAskedAboutTransactions(t *testing.T) {
 	}
 }
 
-// TestForwardedRequestsAsk: the node that serves a request of another node's client asks for that client.
+// TestForwardedRequestsAreAuthorized checks that the serving node authorizes a forwarded request as the original
+// client.
 func TestForwardedRequestsAsk(t *testing.T) {
 	n, _, _ := openGuarded(t)
 	n.topic("T", 1)
@@ -201,14 +205,14 @@ func TestForwardedRequestsAsk(t *testing.T) {
 			}
 		}
 	}
-	// A question names the client that waits for the reply, and that one has no connection here.
+	// A request message names the client that waits for the reply, but that client has no connection to this node.
 	wantCode(t, forward("User:root", sendV2("T", 0, "paid?", replyTo+"\x01asker\x02")), remoting.Success)
 	if _, known := n.front.clients.producer("asker"); known {
 		t.Error("a client of another node is taken for one of this node")
 	}
 }
 
-// TestToolsReadWithoutAGroup: Read on the topic is enough to look at it.
+// TestToolsReadWithoutAGroup checks that tools need only Read on a topic to browse it.
 func TestToolsReadWithoutAGroup(t *testing.T) {
 	n, nobody, root := openGuarded(t)
 	n.topic("T", 1)

@@ -15,8 +15,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A consumer that pops gets messages of any queue and has them for a while. It acknowledges each one, and others get those that it does not. So
-// consumers share a queue, and one that hangs holds up nobody. What they have is state of the queue's shard (rocketcore.Store.Acquire).
+// A POP consumer leases messages from any queue for a limited time and acknowledges each one. Unacknowledged messages
+// are redelivered to other consumers. Consumers therefore share queues, and a stuck consumer blocks no others. Leases
+// are state of the queue's shard (rocketcore.Store.Acquire).
 
 // pop serves POP_MESSAGE (class PopMessageProcessor).
 func pop(r *request) remoting.Answer {
@@ -52,15 +53,15 @@ func pop(r *request) remoting.Answer {
 	})
 }
 
-// milliseconds bounds what a client asks for.
+// milliseconds converts a client's duration, clamped to between 0 and 7 days.
 func milliseconds(n int64) time.Duration {
 	return time.Duration(min(max(n, 0), (7*24*time.Hour).Milliseconds())) * time.Millisecond
 }
 
-// poppedBody is the body of an answer to a pop. Not everything that is shown to it turns out to be the consumer's.
+// poppedBody builds the body of a pop response. Not every message added to it is eventually acquired.
 type poppedBody struct {
 	messageBody
-	ends []int // of each message
+	ends []int // end of each message
 }
 
 func (b *poppedBody) take(d *Delivered) bool {
@@ -71,7 +72,7 @@ func (b *poppedBody) take(d *Delivered) bool {
 	return true
 }
 
-// keep leaves the messages that the consumer has got.
+// keep removes the messages that the consumer did not acquire.
 func (b *poppedBody) keep(messages []PoppedMessage) {
 	kept, begin := 0, 0
 	for i, end := range b.ends {
@@ -83,7 +84,8 @@ func (b *poppedBody) keep(messages []PoppedMessage) {
 	b.bytes = b.bytes[:kept]
 }
 
-// popped is the answer to a pop. Clients read the numbers whatever came of it, and make handles of the rest.
+// popped builds a pop response. Clients read the numeric fields whatever the result, and build handles from the other
+// fields.
 func (r *request) popped(popped *Popped, p *Pop) *remoting.Command {
 	answer := r.Answer(popped.Code, "FOUND")
 	if popped.Code != remoting.Success {
@@ -122,7 +124,7 @@ func (r *request) popped(popped *Popped, p *Pop) *remoting.Command {
 	return answer.Field("startOffsetInfo", starts).Field("msgOffsetInfo", lists)
 }
 
-// Pop asks for messages of one queue, or of any queue of a broker, that nobody else gets for a while.
+// Pop is a request to lease messages from one queue, or from any queue of a broker.
 type Pop struct {
 	Via         Endpoint
 	Session     Session
@@ -131,50 +133,51 @@ type Pop struct {
 	Broker      string
 	QueueID     int32 // negative: any
 	MaxMessages int
-	// Invisible is how long the consumer has the messages.
+	// Invisible is the lease duration.
 	Invisible time.Duration
-	// Suspend is how long to wait for messages if there are none, and Draining ends that early when it closes; it may be nil.
+	// Suspend is the long poll timeout. The wait ends early if Draining, which may be nil, is closed.
 	Suspend  time.Duration
 	Draining <-chan struct{}
-	// FromEnd has a group that is new to a queue begin with its last message.
+	// FromEnd makes a group that is new to a queue start at its last message.
 	FromEnd bool
 
 	Subscription, SubscriptionType string
-	// Ordered gives nothing of a queue of which others have messages; with ByMessageGroup, nothing of such a message group.
+	// Ordered delivers nothing from a queue that has messages in flight to other consumers. With ByMessageGroup, this
+	// applies per message group.
 	Ordered, ByMessageGroup bool
-	// Attempt names the pop, so that a consumer that has lost the answer gets it again; "": it has no name.
+	// Attempt is an optional id of the pop, so that a consumer that lost the response can receive it again.
 	Attempt string
-	// Take gets each message; it is valid until Take returns. False says that there is no room for it; there must be room for one. Popped says which
-	// of them the consumer has got.
+	// Take is called with each candidate message, which is valid until Take returns. It returns false if the message
+	// does not fit; the first message must fit. Popped reports which messages were acquired.
 	Take func(m *Delivered) bool
 }
 
-// Popped is the answer to a pop.
+// Popped is the result of a pop.
 type Popped struct {
 	Code     remoting.ResponseCode // Success, PollingTimeout or PollingFull
-	Messages []PoppedMessage       // those that Take has got, in this order
-	// Handle has the time and the number by which messages are settled.
+	Messages []PoppedMessage       // the messages accepted by Take, in order
+	// Handle holds the pop time and number used to acknowledge the messages.
 	Handle remoting.PopHandle
-	Left   int64 // about how many there are behind them
+	Left   int64 // approximate number of remaining messages
 	Waited time.Duration
 }
 
-// PoppedMessage is a message that Take has got.
+// PoppedMessage is a message accepted by Take.
 type PoppedMessage struct {
 	QueueID int32
 	Offset  int64
-	Got     bool // by the consumer: nobody else has it
-	Retry   bool // it is of the retry topic
+	Got     bool // leased exclusively to this consumer
+	Retry   bool // from the retry topic
 	size    int
 }
 
-// maxPopMessages is upstream's limit.
+// maxPopMessages is Apache RocketMQ's limit.
 const maxPopMessages = 32
 
-// Pop finds messages for a consumer and, where the client allows it, waits for some.
+// Pop leases messages to a consumer and, if the client allows it, waits for messages to arrive.
 func (f *Front) Pop(ctx context.Context, p *Pop) (Popped, error) {
 	if p.MaxMessages > maxPopMessages {
-		return Popped{}, refuse(remoting.InvalidParameter, "%d messages are asked for, at most %d can be popped at once", p.MaxMessages, maxPopMessages)
+		return Popped{}, refuse(remoting.InvalidParameter, "%d messages requested; at most %d can be popped at once", p.MaxMessages, maxPopMessages)
 	}
 	popper, err := f.popper(ctx, p)
 	if err != nil {
@@ -198,27 +201,27 @@ func (f *Front) Pop(ctx context.Context, p *Pop) (Popped, error) {
 	return popped, err
 }
 
-// popper is a pop that passed its checks.
+// popper is a validated pop in progress.
 type popper struct {
 	*Pop
 	front    *Front
 	queues   []puller                           // one for each queue
-	begin    []message.Offset                   // where the group begins there if it is new to it
-	first    func(message.Queue) (int64, error) // says so if the group has committed nothing; nil: popBegin does
+	begin    []message.Offset                   // start offset in each queue, if the group is new to it
+	first    func(message.Queue) (int64, error) // start offset if the group has no committed offset; nil: use popBegin
 	asked    rocketcore.Acquisition
 	handle   remoting.PopHandle
-	messages []PoppedMessage // that Take has got, by all tries
-	tried    int             // of them, by those before this one
+	messages []PoppedMessage // accepted by Take, across all tries
+	tried    int             // number of messages from earlier tries
 	found    int
 	bytes    int
 	left     int64
 }
 
-// popper makes the checks of a pull and finds the queues.
+// popper validates a pop as a pull and resolves its queues.
 func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 	img := f.cluster.Image()
 	if !controller.Leases(img) {
-		return nil, refuse(remoting.ServiceNotAvailable, "consumption by POP is served as soon as all nodes of the cluster have been upgraded")
+		return nil, refuse(remoting.ServiceNotAvailable, "POP consumption is unavailable until all nodes of the cluster are upgraded")
 	}
 	pull := &Pull{
 		Via: p.Via, Session: p.Session, Group: p.Group, Topic: p.Topic, Broker: p.Broker, QueueID: max(p.QueueID, 0), MaxMessages: p.MaxMessages,
@@ -266,19 +269,19 @@ func attemptNumber(name string) uint64 {
 		return 0
 	}
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(name)) // it can't fail
+	_, _ = h.Write([]byte(name)) // cannot fail
 	return h.Sum64() | 1
 }
 
-// popping is what is about to be lent of one queue.
+// pendingAcquire is an in-progress acquisition from one queue.
 type popping struct {
 	queue      *puller
 	acquiring  *rocketcore.Acquiring
-	first, end int // of its messages among those of the popper
+	first, end int // range of its messages in popper.messages
 	spent      []rocketcore.SpentRecord
 }
 
-// try looks through the queues once. The shard is asked about several of them at a time.
+// try scans the queues once. Acquisitions from several queues run concurrently.
 func (p *popper) try(ctx context.Context) error {
 	err := p.front.popFrom(ctx, p)
 	if err != nil {
@@ -300,7 +303,7 @@ func (p *popper) try(ctx context.Context) error {
 		q := &p.queues[n]
 		at := popping{queue: q, first: len(p.messages)}
 		asked := p.acquisition(q, p.begin[n])
-		asked.Try = holding // to wait for one queue while holding another could deadlock
+		asked.Try = holding // waiting for one queue while holding another could deadlock
 		at.acquiring, err = q.store.Acquire(ctx, &asked)
 		if err == nil {
 			at.end, holding = len(p.messages), holding || at.acquiring.Proposed()
@@ -316,7 +319,7 @@ func (p *popper) try(ctx context.Context) error {
 			err = failed
 		}
 	}
-	for i := range under { // others may acquire by now
+	for i := range under { // the queues are released, so other consumers can acquire
 		p.front.moveSpent(ctx, under[i].queue, under[i].spent)
 		if under[i].acquiring.Proposed() || len(under[i].spent) > 0 {
 			p.front.commitLent(&under[i].queue.place, p.Group)
@@ -361,7 +364,7 @@ func (p *popper) acquisition(q *puller, begin message.Offset) rocketcore.Acquisi
 	return a
 }
 
-// finish learns which messages of a queue the consumer has got.
+// finish waits for a queue's acquisition and marks the acquired messages.
 func (p *popper) finish(ctx context.Context, at *popping) error {
 	acquired, err := at.acquiring.Wait(ctx)
 	if err != nil {
@@ -396,10 +399,12 @@ func (p *popper) answer() Popped {
 	return popped
 }
 
-// popNumbers is how many pops of one millisecond have handles of their own. Those in order share one number, by which clients know them.
+// popNumbers is the number of pops per millisecond that get distinct handles. Ordered pops share one number, by which
+// clients recognize them.
 const popNumbers = remoting.OrderedPop
 
-// popTimes gives each pop a time and a number that no other has, so that nobody can settle what he has lost.
+// popTimes assigns each pop a unique time and number, so that a consumer cannot acknowledge a message whose lease it
+// has lost.
 type popTimes struct{ last atomic.Int64 }
 
 func (t *popTimes) next(now int64) (ms int64, number int32) {
@@ -411,7 +416,7 @@ func (t *popTimes) next(now int64) (ms int64, number int32) {
 	}
 }
 
-// handle names a pop.
+// handle returns the handle for a new pop.
 func (p *pops) handle(now int64, ordered bool) remoting.PopHandle {
 	ms, number := p.times.next(now)
 	if ordered {
@@ -420,10 +425,10 @@ func (p *pops) handle(now int64, ordered bool) remoting.PopHandle {
 	return remoting.PopHandle{PopTime: ms, ReviveQueue: number}
 }
 
-// maxPopHolder is above all that holderOf returns. Holders of share groups lie above it.
+// maxPopHolder is an upper bound of holderOf. Holders of share groups are above it.
 const maxPopHolder = 1 << (48 + 10)
 
-// holderOf is who settles what a pop has brought; 0: the handle is none of ours.
+// holderOf returns the lease holder id for a pop's handle, or 0 if duolog did not issue the handle.
 func holderOf(h *remoting.PopHandle) uint64 {
 	if h.PopTime <= 0 || h.PopTime >= 1<<48 || h.ReviveQueue < 0 || h.ReviveQueue > remoting.OrderedPop {
 		return 0
@@ -431,9 +436,9 @@ func holderOf(h *remoting.PopHandle) uint64 {
 	return uint64(h.PopTime)<<10 | uint64(h.ReviveQueue)
 }
 
-// popsOn says whether a group's consumers get a topic's messages by POP, and how they share queues.
+// popsOn reports whether a group consumes a topic by POP, and how its members share queues.
 func popsOn(img *image.Image, group, topic string) (controller.PopTopic, bool) {
-	topics, _ := controller.ParsePopTopics(groupConfigs(img, group)[controller.PopTopics]) // it was checked when it was set
+	topics, _ := controller.ParsePopTopics(groupConfigs(img, group)[controller.PopTopics]) // validated when it was set
 	for _, t := range topics {
 		if t.Name == topic {
 			return t, true

@@ -8,18 +8,19 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// moveSpent stores messages that were rejected, or delivered as often as may be, as the group's dead letters. What can't be stored now is tried again
-// with the next acquisition.
+// moveExhausted dead-letters messages that were rejected or have reached the delivery limit. Failures are retried on
+// the next acquisition.
 func (f *Front) moveSpent(ctx context.Context, q *puller, spent []rocketcore.SpentRecord) {
 	for i := range spent {
 		if err := f.moveOne(ctx, q, &spent[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLent) && ctx.Err() == nil {
-			f.log.Warn("a message that a group fails to consume could not be stored as a dead letter; it is tried again", "group", q.Group, "topic", q.Topic,
+			f.log.Warn("failed to store dead letter; retrying", "group", q.Group, "topic", q.Topic,
 				"queue", q.QueueID, "offset", spent[i].Offset, "reason", err)
 		}
 	}
 }
 
-// moveOne reads the record whatever became of its transaction: share groups get uncommitted ones by default.
+// moveOne dead-letters one record. It reads the record regardless of its transaction's outcome, because share groups
+// receive uncommitted records by default.
 func (f *Front) moveOne(ctx context.Context, q *puller, s *rocketcore.SpentRecord) error {
 	if _, open := q.store.LentTimes(q.Group, q.queue, s.Offset); !open {
 		return nil // another request has moved it

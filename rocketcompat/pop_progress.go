@@ -11,19 +11,20 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A group has one committed offset in a queue, however its consumers get messages. While they pop, it is how far they have acknowledged all, and marked
-// as such. An offset without the mark is somebody else's: an operator has reset the group, or its consumers have pulled. There they go on.
+// A group has one committed offset per queue, whether its consumers pull or pop. With POP, it is the offset below which
+// all messages are acknowledged, and it is marked as leased. An unmarked offset was committed by an operator's reset or
+// by pull consumers, and POP resumes from it.
 
-// pops is what a front knows of consumers that pop.
+// pops is the front's state for POP consumers.
 type pops struct {
 	times popTimes
 
 	mu      sync.Mutex
 	groups  map[popKey]*popGroup // guarded by mu
-	polling map[pollKey]int      // guarded by mu: requests that wait
+	polling map[pollKey]int      // guarded by mu; number of waiting requests
 }
 
-// popKey is a group's part in a topic on a broker.
+// popKey identifies a group's consumption of a topic on a broker.
 type popKey struct {
 	group string
 	topic image.UUID
@@ -31,21 +32,22 @@ type popKey struct {
 }
 
 type popGroup struct {
-	turn   chan struct{} // of whoever looks at the offsets and uses what follows; see enter
+	turn   chan struct{} // held while checking offsets and using the fields below; see enter
 	looked map[message.Queue]time.Time
 	begin  map[message.Queue]message.Offset
 	pulled map[message.Queue]pulledQueue
-	// pulledOn says that consumers that pull have committed since the offsets were looked at.
+	// pulledOn is set if pull consumers have committed since the offsets were last checked.
 	pulledOn atomic.Bool
-	touched  time.Time // guarded by the mu of pops
+	touched  time.Time // guarded by pops.mu
 }
 
 const (
-	// popLook is how often it is looked whether somebody else has committed offsets of the group.
+	// popCheckInterval is how often to check for offsets committed by operators or pull consumers.
 	popLook = time.Second
-	// popMemory is how long a group is remembered that does not pop any more.
+	// popMemory is how long a group's in-memory state is retained after its last pop.
 	popMemory = time.Minute
-	// popRest is after how long it is forgotten what such a group was lent, if its committed offset says the same.
+	// leaseRetention is how long an idle group's lease state is retained, if its committed offset makes that state
+	// redundant.
 	popRest = 24 * time.Hour
 )
 
@@ -64,7 +66,7 @@ func (p *pops) group(k popKey, now time.Time) *popGroup {
 	return g
 }
 
-// forget forgets groups that don't pop any more.
+// forget removes groups that have stopped popping.
 func (p *pops) forget(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -75,7 +77,7 @@ func (p *pops) forget(now time.Time) {
 	}
 }
 
-// enter waits for the turn. Its owner may ask other nodes, so nobody waits for longer than his own request may take.
+// enter acquires the turn. The holder may call other nodes, so the wait is bounded by the caller's context.
 func (g *popGroup) enter(ctx context.Context) error {
 	select {
 	case g.turn <- struct{}{}:
@@ -87,8 +89,8 @@ func (g *popGroup) enter(ctx context.Context) error {
 
 func (g *popGroup) leave() { <-g.turn }
 
-// popFrom finds out where the group begins in each queue of which it was lent nothing yet. Before, it brings what was lent and what was committed into
-// line.
+// popFrom determines the group's start offset in each queue in which it has no lease state. It first reconciles leases
+// with committed offsets.
 func (f *Front) popFrom(ctx context.Context, p *popper) error {
 	at, now := &p.queues[0].place, f.now()
 	g := f.pops.group(popKey{p.Group, at.topic.ID, at.shard.ID}, now)
@@ -112,7 +114,8 @@ func (f *Front) popFrom(ctx context.Context, p *popper) error {
 	return nil
 }
 
-// looked says whether somebody has looked at all these queues a moment ago, and none was reset since.
+// recentlyChecked reports whether the offsets of all these queues were checked within popCheckInterval and none has
+// been reset since.
 func (f *Front) looked(g *popGroup, p *popper, now time.Time) bool {
 	if g.pulledOn.Swap(false) {
 		return false
@@ -149,7 +152,7 @@ func (f *Front) placeLent(ctx context.Context, p *popper) (map[message.Queue]mes
 			return nil, err
 		}
 		begin[at.queue] = message.Offset(c.Offset)
-		f.resets.pending(resetKey{p.Group, at.queue}, c.Offset) // a reset is over when the group has gone there
+		f.resets.pending(resetKey{p.Group, at.queue}, c.Offset) // a reset is complete once the group reaches its target
 	}
 	if len(taken) == 0 {
 		return begin, nil
@@ -174,7 +177,8 @@ func (f *Front) committedOffsets(ctx context.Context, group string) (map[message
 	return committed, err
 }
 
-// placeQueue has what the group is lent of a queue follow the committed offset, or the other way round if that is only late.
+// reconcileQueue moves a queue's leases to the committed offset or, if the commit is merely behind, commits the
+// acknowledged offset.
 func (f *Front) placeQueue(ctx context.Context, at *place, group string, c *queueOffset) error {
 	lent, ok := at.store.LentQueue(group, at.queue)
 	switch to := message.Offset(c.Offset); {
@@ -182,15 +186,15 @@ func (f *Front) placeQueue(ctx context.Context, at *place, group string, c *queu
 		return nil
 	case !c.Lent:
 		return at.store.PlaceLeases(ctx, group, at.queue, rocketcore.Restart, to)
-	case to > lent.Settled: // some still pull
+	case to > lent.Settled: // some members still pull
 		return at.store.PlaceLeases(ctx, group, at.queue, rocketcore.Advance, to)
 	}
 	f.commitLent(at, group)
 	return nil
 }
 
-// popBegin is where a group begins that has committed nothing in a queue: as one that pulls, but with the last message instead of behind it
-// (PopMessageProcessor.getInitOffset).
+// popBegin returns the start offset of a group with no committed offset in a queue. It is the same as for a pull,
+// except that starting from the end includes the last message (PopMessageProcessor.getInitOffset).
 func (f *Front) popBegin(at *place, p *popper) (int64, error) {
 	if p.first != nil {
 		return p.first(at.queue)
@@ -206,8 +210,8 @@ func (f *Front) popBegin(at *place, p *popper) (int64, error) {
 	return int64(max(b.Stable-1, b.Start)), nil
 }
 
-// commitLent commits how far a group has acknowledged all of a queue. It does not wait: what is lost with the process is committed by whoever leads
-// the queue next.
+// commitAcknowledged commits the offset below which a group has acknowledged all messages of a queue. It does not wait:
+// if the commit is lost in a crash, the queue's next leader repeats it.
 func (f *Front) commitLent(at *place, group string) {
 	lent, ok := at.store.LentQueue(group, at.queue)
 	if !ok {
@@ -218,8 +222,9 @@ func (f *Front) commitLent(at *place, group string) {
 	}
 }
 
-// followsPop says that what a consumer commits that pulls counts as acknowledged, and lowers nothing: others of its group have popped messages of the queue
-// of late, or it pulls what they have not acknowledged.
+// followsPop reports whether a pull consumer's commit counts as an acknowledgement and must not lower the offset. That
+// is the case if other members recently popped from the queue, or if the consumer is pulling their unacknowledged
+// messages.
 func (f *Front) followsPop(at *place, group string, offset int64) bool {
 	lent, ok := at.store.LentQueue(group, at.queue)
 	if !ok {
@@ -233,8 +238,9 @@ func idleSince(s *rocketcore.Store, lent *rocketcore.LentQueue) time.Duration {
 	return time.Duration(s.Now()-lent.Acquired) * time.Millisecond
 }
 
-// sweepLent commits what groups had acknowledged when the process ended that led their queues. It forgets what groups were lent that have pulled all that
-// since, or that have acknowledged everything and have not popped for a day: their committed offsets say the same.
+// sweepLeases commits acknowledged offsets that were lost when a leader crashed. It also drops lease state that the
+// committed offset makes redundant: that of groups that have since pulled past it, and of groups that have acknowledged
+// everything and not popped for a day.
 func (f *Front) sweepLent(ctx context.Context) {
 	f.pops.forget(f.now())
 	img := f.cluster.Image()
@@ -247,7 +253,7 @@ func (f *Front) sweepLent(ctx context.Context) {
 		for _, lent := range store.LentQueues("") {
 			at := place{store: store, shard: s, queue: lent.Queue}
 			if err := f.sweepQueue(ctx, &at, &lent, committed); err != nil {
-				f.log.Warn("what a group was lent could not be brought into line with what it has committed; it is tried again", "group", lent.Group, "reason", err)
+				f.log.Warn("failed to reconcile leases with committed offsets; retrying", "group", lent.Group, "reason", err)
 				return
 			}
 		}
@@ -270,7 +276,7 @@ func (f *Front) sweepQueue(ctx context.Context, at *place, lent *rocketcore.Lent
 		}
 		committed[lent.Group] = offsets
 	}
-	if offsets[lent.Queue] == nil { // an operator has deleted it; who pops next begins anew
+	if offsets[lent.Queue] == nil { // an operator deleted the offset; the next pop starts over
 		if idle > popRest {
 			return at.store.PlaceLeases(ctx, lent.Group, lent.Queue, rocketcore.Forget, 0)
 		}

@@ -9,13 +9,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A group that pops has a retry topic for each topic that it consumes (class KeyBuilder), and a pop reads both. A failed message comes again from its own
-// queue, so only what operators send is there, dead letters above all. gRPC clients never read the retry topic of consumers that pull.
+// A POP group has a retry topic for each topic that it consumes (class KeyBuilder), and a pop reads both. Failed
+// messages are redelivered from their original queue, so the retry topic holds only messages sent by operators, mainly
+// resent dead letters. gRPC clients never read the retry topic of pull consumers.
 
-// popRetryTopic is the name under which it is stored: upstream's default, V1.
+// popRetryTopic returns the stored name of the retry topic, in Apache RocketMQ's default format, V1.
 func popRetryTopic(group, topic string) string { return retryTopic(group + "_" + topic) }
 
-// popRetryOrigin returns the topic whose retry topic has this name, in either spelling: %RETRY%group_topic (V1) or %RETRY%group+topic (V2).
+// popRetryOrigin returns the original topic of a retry topic name in either format: %RETRY%group_topic (V1) or
+// %RETRY%group+topic (V2).
 func popRetryOrigin(group, name string) (topic string, ok bool) {
 	rest, ok := strings.CutPrefix(name, retryTopic(group))
 	if !ok || len(rest) < 2 || rest[0] != '_' && rest[0] != '+' {
@@ -24,7 +26,8 @@ func popRetryOrigin(group, name string) (topic string, ok bool) {
 	return rest[1:], true
 }
 
-// settledTopic returns the topic that holds a message which a consumer settles. Some clients name the retry topic, others leave that to the handle.
+// ackTopic returns the topic that stores an acknowledged message. Some clients name the retry topic; others indicate it
+// only in the handle.
 func settledTopic(group, named, retryFlag string) string {
 	if topic, ok := popRetryOrigin(group, named); ok || retryFlag == remoting.PopRetryV1 || retryFlag == remoting.PopRetryV2 {
 		return popRetryTopic(group, topic)
@@ -32,8 +35,8 @@ func settledTopic(group, named, retryFlag string) string {
 	return named
 }
 
-// retryQueue finds the first queue of the retry topic on the broker of another queue; false if there is none. Its messages are shown under the name
-// of that queue's topic.
+// retryQueue returns the first queue of the retry topic on the same broker as another queue, or false if there is none.
+// Its messages are delivered under the original topic's name.
 func (f *Front) retryQueue(img *image.Image, of *puller) (puller, bool) {
 	t, ok := img.Topic(popRetryTopic(of.Group, of.Topic))
 	if !ok {
@@ -46,8 +49,9 @@ func (f *Front) retryQueue(img *image.Image, of *puller) (puller, bool) {
 	return q, err == nil
 }
 
-// markRetry gives a message of the retry topic its handle, which clients can't make themselves. False says that the message is not for this group: the
-// name is also that of the retry topic of a group "group_topic", whose failed messages must not be shown.
+// markRetry adds the handle to a retry topic message, because clients cannot build it themselves. It returns false if
+// the message belongs to another group: a group named "group_topic" has a retry topic of the same name, whose failed
+// messages must not be delivered.
 func (p *popper) markRetry(q *puller, d *Delivered) bool {
 	if d.ReconsumeTimes > 0 {
 		return false
@@ -63,7 +67,7 @@ func (p *popper) markRetry(q *puller, d *Delivered) bool {
 	return true
 }
 
-// redirectResent sends a dead letter that an operator gives back to its group to where the group reads.
+// redirectResent routes a dead letter that an operator resends to the retry topic that its group reads.
 func (f *Front) redirectResent(ctx context.Context, img *image.Image, c *failure) error {
 	name, _ := c.message.Property(propertyRetryTopic)
 	t, ok := f.resolve(img, name)
@@ -87,14 +91,15 @@ func (f *Front) redirectResent(ctx context.Context, img *image.Image, c *failure
 	}
 	switch {
 	case shared && !popped:
-		return refuse(remoting.NoPermission, "group %q is a share group, which reads no retry topic: send the message to a topic (--to %s)", c.group, t.Name)
+		return refuse(remoting.NoPermission, "group %q is a share group and does not read a retry topic: send the message to a topic instead (--to %s)", c.group, t.Name)
 	case lent:
 		c.group, c.settings.RetryQueues = c.group+"_"+name, 1
 	}
 	return nil
 }
 
-// settling is the permission to settle a popped message. One of a retry topic needs what its pop has needed.
+// ackPermission is the permission to acknowledge a popped message. A retry topic message needs the same permission as
+// its pop.
 var settling = onGroup(image.Read, "consumerGroup").and(permission{"Read on the topic", func(r *request) []need {
 	group, _ := r.Fields.Get("consumerGroup")
 	named, _ := r.Fields.Get("topic")

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// popRef names popped messages of one queue.
+// popRef identifies popped messages of one queue.
 type popRef struct {
 	QueueRef
 	group  string
@@ -39,22 +39,22 @@ func ackMessage(ctx context.Context, r *request) *remoting.Command {
 	return r.done(r.front.settle(ctx, &ref, rocketcore.Settlement{Offset: message.Offset(ref.handle.Offset), Do: rocketcore.Accept}))
 }
 
-// maxAckBits bounds the messages of one entry of a batch of acknowledgements. A pop brings 32 of a queue.
+// maxAckBits limits the messages in one entry of a batch acknowledgement. A pop delivers at most 32 per queue.
 const maxAckBits = 1 << 16
 
-// ackMessages serves BATCH_ACK_MESSAGE. As upstream, a message that can't be acknowledged any more is no failure.
+// ackMessages serves BATCH_ACK_MESSAGE. As in Apache RocketMQ, a message whose lease is lost is not an error.
 func ackMessages(ctx context.Context, r *request) *remoting.Command {
 	var batch remoting.BatchAck
 	if err := remoting.DecodeBody(r.Body, &batch); err != nil {
 		return r.failure(err)
 	}
 	if len(batch.Acks) == 0 {
-		return r.failure(refuse(remoting.NoMessage, "no message is named"))
+		return r.failure(refuse(remoting.NoMessage, "the request contains no acknowledgements"))
 	}
 	for i := range batch.Acks {
 		e := &batch.Acks[i]
 		if len(e.Bits)*8 > maxAckBits {
-			return r.failure(refuse(remoting.InvalidParameter, "%d messages are acknowledged at once, the limit is %d", len(e.Bits)*8, maxAckBits))
+			return r.failure(refuse(remoting.InvalidParameter, "%d messages in one acknowledgement; the limit is %d", len(e.Bits)*8, maxAckBits))
 		}
 		var items []rocketcore.Settlement
 		for n, set := range e.Bits {
@@ -80,8 +80,8 @@ func isNoMessage(err error) bool {
 	return code == remoting.NoMessage
 }
 
-// changeInvisibleTime serves CHANGE_MESSAGE_INVISIBLETIME (class ChangeInvisibleTimeProcessor): the consumer needs longer, or has failed and wants the
-// message to come again after a while. Its handle stays the same.
+// changeInvisibleTime serves CHANGE_MESSAGE_INVISIBLETIME (class ChangeInvisibleTimeProcessor). A consumer uses it to
+// extend a lease, or to delay redelivery after a failure. The handle does not change.
 func changeInvisibleTime(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	invisible := fields.Int64("invisibleTime")
@@ -90,7 +90,7 @@ func changeInvisibleTime(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if invisible < 0 {
-		return r.failure(refuse(remoting.InvalidParameter, "a message can't be invisible for %d ms", invisible))
+		return r.failure(refuse(remoting.InvalidParameter, "invalid invisible time: %d ms", invisible))
 	}
 	lasts := milliseconds(invisible)
 	err = r.front.settle(ctx, &ref, rocketcore.Settlement{Offset: message.Offset(ref.handle.Offset), Do: rocketcore.Extend, For: lasts.Milliseconds()})
@@ -102,7 +102,8 @@ func changeInvisibleTime(ctx context.Context, r *request) *remoting.Command {
 		IntField("reviveQid", int64(ref.handle.ReviveQueue))
 }
 
-// settle says what became of messages that one pop has brought of a queue. Those that are acknowledged twice are no failure.
+// acknowledge applies acknowledgements to messages that one pop delivered from a queue. Duplicate acknowledgements are
+// not errors.
 func (f *Front) settle(ctx context.Context, ref *popRef, items ...rocketcore.Settlement) error {
 	if err := checkGroup(ref.group); err != nil {
 		return err
@@ -119,7 +120,7 @@ func (f *Front) settle(ctx context.Context, ref *popRef, items ...rocketcore.Set
 	for i := range items {
 		items[i].Holder = holder
 		if first := items[i].Offset; len(items) == 1 && (first < b.Start || first >= b.End) {
-			return refuse(remoting.NoMessage, "queue %d of topic %q has messages from %d to %d, none at %d", ref.QueueID, at.topic.Name, b.Start, b.End-1, first)
+			return refuse(remoting.NoMessage, "queue %d of topic %q has offsets %d to %d; there is no message at offset %d", ref.QueueID, at.topic.Name, b.Start, b.End-1, first)
 		}
 	}
 	errs, _, err := at.store.Settle(ctx, ref.group, at.queue, items)
@@ -139,13 +140,12 @@ func (f *Front) settle(ctx context.Context, ref *popRef, items ...rocketcore.Set
 }
 
 func notLent(at *place, ref *popRef, offset message.Offset) error {
-	return refuse(remoting.NoMessage, "the consumer does not have the message at offset %d of queue %d of topic %q any more: its time was over, and another one "+
-		"may have got it", offset, ref.QueueID, at.topic.Name)
+	return refuse(remoting.NoMessage, "the lease on the message at offset %d of queue %d of topic %q has expired; the message may have been delivered to another consumer", offset, ref.QueueID, at.topic.Name)
 }
 
-// ofAcks is the broker of messages that are acknowledged together.
+// ofAcks returns the target broker of a batch acknowledgement.
 func ofAcks(r *request) (Endpoint, string) {
 	var batch remoting.BatchAck
-	_ = remoting.DecodeBody(r.Body, &batch) // the handler says what is wrong with it
+	_ = remoting.DecodeBody(r.Body, &batch) // the handler reports the error
 	return r.via(), batch.Broker
 }

@@ -12,24 +12,24 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// popRequest pops from any queue and does not wait; changes are applied to its fields.
+// popRequest builds a non-blocking pop from any queue. changes override its fields.
 func popRequest(group, topic string, changes ...remoting.Field) *remoting.Command {
 	r := remoting.NewRequest(remoting.PopMessage)
 	r.Fields = append(remoting.Fields{
 		{Name: "consumerGroup", Value: group}, {Name: "topic", Value: topic}, {Name: "queueId", Value: "-1"}, {Name: "maxMsgNums", Value: "32"},
 		{Name: "invisibleTime", Value: "3600000"}, {Name: "pollTime", Value: "0"}, {Name: "bornTime", Value: "0"}, {Name: "initMode", Value: "0"},
 		{Name: "expType", Value: "TAG"}, {Name: "exp", Value: "*"}, {Name: "order", Value: "false"}, {Name: "bname", Value: "broker-a"},
-	}, changes...) // the last of a name counts
+	}, changes...) // the last duplicate wins
 	return r
 }
 
-// popped is a message with the handle that Java's client makes.
+// poppedOne is a message with the handle that the Java client builds.
 type poppedOne struct {
 	remoting.Message
 	handle string
 }
 
-// popAll pops, and makes handles of the answer as clients do.
+// popAll pops and builds handles from the response as clients do.
 func popAll(t testing.TB, c *testClient, r *remoting.Command) (list []poppedOne) {
 	t.Helper()
 	answer := c.call(r)
@@ -80,9 +80,10 @@ func committed(t testing.TB, c *testClient, group, topic string, queue int64) in
 	return number(t, answer, "offset")
 }
 
-// TestPop: consumers share a queue, what they acknowledge is the group's progress, and what they don't comes again, with its failures counted.
+// TestPop checks that consumers share a queue, that acknowledgements advance the group's offset, and that
+// unacknowledged messages are redelivered with a higher retry count.
 func TestPop(t *testing.T) {
-	for name, encoding := range map[string]remoting.Encoding{"json": remoting.EncodingJSON} { // the binary header has no room for the codes
+	for name, encoding := range map[string]remoting.Encoding{"json": remoting.EncodingJSON} { // the POP codes do not fit the binary header
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMemory()
 			n := openNode(t, fs, nil)
@@ -109,7 +110,7 @@ func TestPop(t *testing.T) {
 			for i := range second {
 				wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &second[i])), remoting.Success)
 			}
-			wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &second[0])), remoting.Success) // again
+			wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &second[0])), remoting.Success) // duplicate acknowledgement
 			held := first[0].QueueID
 			if at, other := committed(t, c, "g", "T", int64(held)), committed(t, c, "g", "T", int64(1-held)); at != 0 || other != 3 {
 				t.Errorf("the group has committed %d of the queue of which it has messages, and %d of the other one", at, other)
@@ -122,7 +123,7 @@ func TestPop(t *testing.T) {
 			if len(again) != 2 || again[0].ReconsumeTimes != 1 || again[1].ReconsumeTimes != 1 {
 				t.Fatalf("what failed came again as %s", bodies(again))
 			}
-			if answer := c.call(settleRequest(remoting.AckMessage, "g", "T", &first[0])); answer.Code != int32(remoting.NoMessage) || !strings.Contains(answer.Remark, "any more") {
+			if answer := c.call(settleRequest(remoting.AckMessage, "g", "T", &first[0])); answer.Code != int32(remoting.NoMessage) || !strings.Contains(answer.Remark, "has expired") {
 				t.Errorf("who has lost a message may acknowledge it: %v %s", remoting.ResponseCode(answer.Code), answer.Remark)
 			}
 			n.close()
@@ -148,7 +149,8 @@ func TestPop(t *testing.T) {
 	}
 }
 
-// TestPopDeadLetters: a message that always fails is delivered again as often as the group allows, and is then one dead letter.
+// TestPopDeadLetters checks that a message that always fails is redelivered up to the group's limit and then
+// dead-lettered once.
 func TestPopDeadLetters(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -175,7 +177,7 @@ func TestPopDeadLetters(t *testing.T) {
 	}
 }
 
-// TestPopFollowsOffsets: a group goes on where it has pulled, and where an operator resets it.
+// TestPopFollowsOffsets checks that POP resumes from an offset committed by pulls or reset by an operator.
 func TestPopFollowsOffsets(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -203,8 +205,8 @@ func TestPopFollowsOffsets(t *testing.T) {
 	}
 }
 
-// TestPullAfterPop: a group that pulls again gets what it has not acknowledged, with its failures, and nothing else of what it had popped. After a reset
-// it gets everything.
+// TestPullAfterPop checks that a group that returns to pull gets only the popped messages it has not acknowledged, with
+// their retry counts. After a reset it gets all messages.
 func TestPullAfterPop(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -247,7 +249,7 @@ func TestPullAfterPop(t *testing.T) {
 	}
 }
 
-// TestPopWaits: a request that waits is told to tools, and is answered when a message comes.
+// TestPopWaits checks that a waiting pop is visible to tools and completes when a message arrives.
 func TestPopWaits(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -276,7 +278,8 @@ func TestPopWaits(t *testing.T) {
 	}
 }
 
-// TestPopInOrder: nobody gets anything of a queue of which another one has messages, and a pop can be made again.
+// TestPopInOrder checks that a queue with messages in flight to one consumer delivers none to others, and that a pop
+// can be retried.
 func TestPopInOrder(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -338,7 +341,7 @@ func TestPopRefusals(t *testing.T) {
 	}
 }
 
-// TestRequestModes: tools set whether a group pulls or pops a topic, and members are told what is theirs.
+// TestRequestModes checks that tools set a group's request mode for a topic, and that members get their assignments.
 func TestRequestModes(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 3)
@@ -409,7 +412,7 @@ func TestRequestModes(t *testing.T) {
 	}
 }
 
-// TestAverageShares: every queue is somebody's, and nobody's share is larger than another one's by more than one.
+// TestAverageShares checks that every queue is assigned and that assignments differ in size by at most one.
 func TestAverageShares(t *testing.T) {
 	for queues := range 9 {
 		for members := 1; members < 12; members++ {
@@ -436,8 +439,8 @@ func TestAverageShares(t *testing.T) {
 	}
 }
 
-// TestPopAfterCommitInWindow: an operator's commit has everything from there delivered again, even if it is where the group stands. A member's commit
-// repeats nothing that is acknowledged.
+// TestPopAfterCommitInWindow checks that an operator's commit redelivers everything from that offset, even if it equals
+// the group's offset. A member's commit redelivers no acknowledged message.
 func TestPopAfterCommitInWindow(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -464,7 +467,8 @@ func TestPopAfterCommitInWindow(t *testing.T) {
 	}
 }
 
-// TestPopRetryTopic: a dead letter that is sent again reaches a group that pops, and is acknowledged under each name of the retry topic.
+// TestPopRetryTopic checks that a resent dead letter reaches a POP group and can be acknowledged under each name of the
+// retry topic.
 func TestPopRetryTopic(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)

@@ -9,16 +9,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// pollKey is what requests wait for: a group's messages of a topic, in one queue or, if that is negative, in any.
+// pollKey identifies a long poll: a group, a topic, and a queue, or any queue if negative.
 type pollKey struct {
 	group, topic string
 	queue        int32
 }
 
-// maxPolls bounds the requests that wait for the same (popPollingSize).
+// maxPolls limits the waiting requests per pollKey (popPollingSize).
 const maxPolls = 1024
 
-// enter counts a request that is going to wait; false if there are too many.
+// enter registers a waiting request. It returns false if the limit is reached.
 func (p *pops) enter(k pollKey) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,7 +40,8 @@ func (p *pops) leave(k pollKey) {
 	}
 }
 
-// waitToPop tries again whenever there may be something to pop, until try has found something or the time is over. Full says that too many wait already.
+// waitToPop calls try whenever messages may be available, until it finds some or the poll times out. full reports that
+// too many requests are already waiting.
 func (f *Front) waitToPop(ctx context.Context, p *popper, try func() (found bool, err error)) (full bool, err error) {
 	k := pollKey{p.Group, p.Topic, max(p.QueueID, -1)}
 	if !f.pops.enter(k) {
@@ -82,7 +83,7 @@ func (p *popper) watch() *rocketcore.LeaseWaiter {
 	return waiter
 }
 
-// notification serves NOTIFICATION: it waits as a pop does, and takes nothing.
+// notification serves NOTIFICATION: it waits like a pop, but acquires nothing.
 func notification(r *request) remoting.Answer {
 	fields := r.Reader()
 	p := &Pop{
@@ -107,7 +108,8 @@ func notification(r *request) remoting.Answer {
 	})
 }
 
-// HasToPop says whether a consumer would get something by a Pop, and waits until it does, if it may wait. Full says that too many wait.
+// HasToPop reports whether a Pop would return messages, waiting up to p.Suspend for them. full reports that too many
+// requests are waiting.
 func (f *Front) HasToPop(ctx context.Context, p *Pop) (has, full bool, err error) {
 	popper, err := f.popper(ctx, p)
 	if err != nil {
@@ -131,7 +133,7 @@ func (f *Front) HasToPop(ctx context.Context, p *Pop) (has, full bool, err error
 	return has, full, err
 }
 
-// has looks at a queue as if it popped, and ends before the first message.
+// has scans a queue as a pop would, but stops before acquiring the first message.
 func (p *popper) has(ctx context.Context, i int) (found bool, err error) {
 	a := p.asked
 	a.Queue, a.Begin, a.Holder, a.Records = p.queues[i].queue, p.begin[i], 1, 1
@@ -146,7 +148,7 @@ func (p *popper) has(ctx context.Context, i int) (found bool, err error) {
 	return found, err
 }
 
-// pollingInfo serves POLLING_INFO: how many requests wait for a group's messages of a queue.
+// pollingInfo serves POLLING_INFO: the number of waiting requests for a group and queue.
 func pollingInfo(r *request) *remoting.Command {
 	fields := r.Reader()
 	k := pollKey{fields.String("consumerGroup"), fields.String("topic"), max(fields.Int32("queueId"), -1)}

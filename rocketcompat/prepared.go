@@ -22,16 +22,17 @@ const (
 	propertyCheckTimes    = "TRANSACTION_CHECK_TIMES"
 )
 
-// preparation is what a producer says of a transactional message. Such a message is stored as a prepared one, and delivered when its producer
-// commits it.
+// preparation holds the producer's parameters of a transactional message. The message is stored as a prepared (half)
+// message and delivered when the producer commits it.
 type preparation struct {
 	group    string
-	immunity time.Duration // how long not to ask about it
+	immunity time.Duration // delay before the first transaction check
 }
 
-// takePrepared finds out whether a send is of a transactional message, which the property TRAN_MSG says, and removes the properties that have
-// their effect now. It refuses such a message where upstream would lose it or deliver it at a wrong time: in a batch, and with a timer. It drops
-// a delay level, as Java's client does by itself. A message to a retry topic is an ordinary one.
+// takePrepared detects a transactional message by its TRAN_MSG property and removes the properties that take effect at
+// send time. It rejects transactional messages in a batch or with a timer, which Apache RocketMQ would lose or deliver
+// at the wrong time. It drops a delay level, as the Java client does. Messages to a retry topic are never
+// transactional.
 func (f *Front) takePrepared(s *Send) error {
 	if !slices.ContainsFunc(s.Items, func(i Item) bool { return strings.Contains(i.Properties, propertyPrepared) }) {
 		return nil
@@ -49,9 +50,9 @@ func (f *Front) takePrepared(s *Send) error {
 	case image.GroupTopic(s.Topic):
 		s.prepared = nil
 	case prepared && (s.Batch || len(s.Items) > 1):
-		return refuse(remoting.MessageIllegal, "a batch can't hold transactional messages")
+		return refuse(remoting.MessageIllegal, "a batch cannot contain transactional messages")
 	case prepared && f.options().RejectTransactions:
-		return refuse(remoting.NoPermission, "this broker takes no transactional messages (rocketmq.transaction.reject)")
+		return refuse(remoting.NoPermission, "this broker rejects transactional messages (rocketmq.transaction.reject)")
 	}
 	return nil
 }
@@ -82,7 +83,7 @@ func (f *Front) readPreparation(s *Send, encoded string) (*preparation, string, 
 		return nil, string(kept), nil
 	}
 	if delayed != "" {
-		return nil, "", refuse(remoting.MessageIllegal, "a transactional message can't be delayed (%s): it is delivered when it is committed", delayed)
+		return nil, "", refuse(remoting.MessageIllegal, "a transactional message cannot be delayed (%s): it is delivered when it is committed", delayed)
 	}
 	if err := checkGroup(p.group); err != nil {
 		return nil, "", err
@@ -100,14 +101,14 @@ func withoutProperty(encoded []byte, without string) string {
 	return string(kept)
 }
 
-// showPrepared adds to a message that was a prepared one what upstream's broker puts into it when it is committed
+// showPrepared adds the properties that Apache RocketMQ's broker sets on a half message when it is committed
 // (EndTransactionProcessor) or discarded (DefaultTransactionalMessageCheckListener.resolveDiscardMsg).
 func showPrepared(m *message.Message, found *rocketcore.Found, img *image.Image) {
 	if found.Prepared == 0 {
 		return
 	}
-	setProperty(m, propertyPrepared, "true") // clients give a message its transaction id only if it has this
-	if found.BaseOffset < 0 {                // it is not decided yet
+	setProperty(m, propertyPrepared, "true") // clients set the transaction id only if this is present
+	if found.BaseOffset < 0 {                // still undecided
 		m.SysFlag = m.SysFlag&^remoting.SysTransactional | remoting.SysTransactionPrepared
 		return
 	}
@@ -128,7 +129,7 @@ func showPrepared(m *message.Message, found *rocketcore.Found, img *image.Image)
 	setProperty(m, propertyRealQueue, strconv.Itoa(slices.Index(t.OnShard(home.Shard), found.Home.Number)))
 }
 
-// setProperty sets a property in a table that may be shared.
+// setProperty sets a property without modifying the existing slice, which may be shared.
 func setProperty(m *message.Message, name, value string) {
 	if have, ok := m.Property(name); ok && have == value {
 		return
@@ -142,7 +143,7 @@ func setProperty(m *message.Message, name, value string) {
 	m.Properties = append(kept, message.Property{Name: name, Value: value})
 }
 
-// isGone says that no prepared message waits where one was looked for.
+// isGone reports whether err means that the half message does not exist or is already decided.
 func isGone(err error) bool {
 	return errors.Is(err, rocketcore.ErrNotPrepared) || errors.Is(err, rocketcore.ErrDecided)
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// maxPreparedPage bounds one answer of listPrepared: each message is read from disk.
+// maxPreparedPage limits the page size of listPrepared, which reads each message from disk.
 const maxPreparedPage = 256
 
-// listPrepared serves DUOLOG_LIST_HALF_MESSAGES: a broker's transactional messages about which nothing is decided, of one producer group
-// or of all. The field after is the Next of the list before.
+// listPrepared serves DUOLOG_LIST_HALF_MESSAGES: a broker's undecided transactional messages, for one producer group or
+// for all. The field after holds the previous page's Next.
 func listPrepared(_ context.Context, r *request) *remoting.Command {
 	h := r.Reader()
 	broker, group, after := h.OptionalString("bname"), h.OptionalString("group"), h.OptionalString("after")
@@ -31,7 +31,7 @@ func listPrepared(_ context.Context, r *request) *remoting.Command {
 	var from message.Position
 	if after != "" {
 		if from, err = message.ParsePosition(after); err != nil {
-			return r.failure(refuse(remoting.InvalidParameter, "%q is not where a list of transactional messages went on", clip(after)))
+			return r.failure(refuse(remoting.InvalidParameter, "invalid cursor %q for the list of transactional messages", clip(after)))
 		}
 	}
 	if page <= 0 || page > maxPreparedPage {
@@ -45,7 +45,7 @@ func listPrepared(_ context.Context, r *request) *remoting.Command {
 		}
 		d, err := f.readPrepared(img, shard, store, h)
 		if isGone(err) {
-			continue // decided, or its topic deleted, in between
+			continue // decided, or its topic deleted, in the meantime
 		}
 		if err != nil {
 			return r.failure(err)
@@ -62,8 +62,8 @@ func listPrepared(_ context.Context, r *request) *remoting.Command {
 	return r.body(json.Marshal(list))
 }
 
-// resumeChecks serves RESUME_CHECK_HALF_MESSAGE. It prepares a message anew that was discarded because nobody decided about it, so that its
-// producers are asked again. What lies in the discard topic stays there, as upstream.
+// resumeChecks serves RESUME_CHECK_HALF_MESSAGE. It prepares a message again that was discarded as undecided, so that
+// transaction checks resume. As in Apache RocketMQ, the copy in the discard topic remains.
 func resumeChecks(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	id := fields.String("msgId")
@@ -87,7 +87,7 @@ func resumeChecks(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if found.Prepared == 0 || found.Home == found.Queue || found.BaseOffset < 0 {
-		return r.failure(refuse(remoting.SystemError, "the message at %s is no transactional message that was discarded to %s", at, discardTopic))
+		return r.failure(refuse(remoting.SystemError, "the message at %s is not a transactional message that was discarded to %s", at, discardTopic))
 	}
 	m, err := firstMessage(store, &found)
 	if err != nil {

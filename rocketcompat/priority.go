@@ -15,11 +15,12 @@ const (
 	propertyLiteTopic = "__LITE_TOPIC"
 )
 
-// NoLiteTopics is why what concerns lite topics is refused.
+// NoLiteTopics is the error message for requests that involve lite topics.
 const NoLiteTopics = noLiteTopics
 
-// takePriority notes a message's priority, which chooses its queue (SendMessageProcessor.sendMessage): 0 the first one, and so on. A message that is also
-// delayed, ordered or transactional has none. A message for a lite topic is refused: it would be stored, and nobody who wants it would get it.
+// takePriority records a message's priority, which selects its queue (SendMessageProcessor.sendMessage): 0 is the first
+// queue, and so on. Delayed, ordered and transactional messages have no priority. A message for a lite topic is
+// rejected, because it would be stored but never reach its subscribers.
 func (s *Send) takePriority() error {
 	if s.Batch || s.FromKafka || len(s.Items) != 1 {
 		return nil
@@ -51,8 +52,8 @@ func (s *Send) takePriority() error {
 	return nil
 }
 
-// byPriority says that a pop looks through the queues from the last to the first, which is from the highest priority to the lowest (class
-// PopMessageProcessor).
+// byPriority reports whether a pop scans the queues from last to first, that is, from the highest priority to the
+// lowest (class PopMessageProcessor).
 func (p *popper) byPriority() bool {
 	return !p.Ordered && p.queues[0].topic.Configs[image.MessageType] == image.PriorityMessages
 }

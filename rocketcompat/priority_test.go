@@ -8,7 +8,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// A priority chooses the queue, whatever queue the client has chosen, unless the message is of another kind, too. A message for a lite topic is refused.
+// A priority overrides the client's choice of queue, unless the message is also delayed, ordered or transactional. A
+// message for a lite topic is rejected.
 func TestPriority(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 3)
@@ -36,7 +37,7 @@ func TestPriority(t *testing.T) {
 	}
 	answer := c.call(sendV2("T", 1, "x", "__LITE_TOPIC\x01chat-7\x02"))
 	wantCode(t, answer, remoting.MessageIllegal)
-	if !strings.Contains(answer.Remark, `"chat-7": lite topics are not served: use an ordinary topic, and a tag in place of the lite topic's name`) {
+	if !strings.Contains(answer.Remark, `"chat-7": lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name`) {
 		t.Errorf("the client is told %q", answer.Remark)
 	}
 }

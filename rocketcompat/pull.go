@@ -62,7 +62,7 @@ func (r *request) pullFailure(err error) *remoting.Command {
 	return answer
 }
 
-// pulled is the answer to a pull of any status: clients read the whole header in all of them.
+// pulled builds the response to a pull. Clients read the whole header for every status.
 func (r *request) pulled(pulled *Pulled) *remoting.Command {
 	answer := r.Answer(pulled.Code, string(pulled.Status))
 	answer.Fields = make(remoting.Fields, 0, 6)
@@ -75,7 +75,7 @@ func (r *request) pulled(pulled *Pulled) *remoting.Command {
 	return answer
 }
 
-// Pull asks for the messages of one queue from an offset on.
+// Pull is a request for the messages of one queue, starting at an offset.
 type Pull struct {
 	Via         Endpoint
 	Session     Session
@@ -86,32 +86,33 @@ type Pull struct {
 	Offset      int64
 	MaxMessages int // not positive: the front's default of 32
 	MaxBytes    int // not positive: the front's limit
-	// Suspend is how long to wait for messages if there are none; 0: don't.
+	// Suspend is the long poll timeout; 0 disables waiting.
 	Suspend time.Duration
 	// Draining ends the wait early when it closes. May be nil.
 	Draining <-chan struct{}
-	// CommitOffset is the group's offset in this queue, which the pull commits; negative: none.
+	// CommitOffset is an offset that the pull commits for the group in this queue; negative means none.
 	CommitOffset int64
-	// Subscription is what the client wants, if HasSubscription; else what it said with its heartbeat counts.
+	// Subscription is the client's filter if HasSubscription is set. Otherwise the subscription from its heartbeat
+	// applies.
 	HasSubscription  bool
 	Subscription     string
 	SubscriptionType string
-	// SubVersion is the version of the subscription that the client goes by; 0: it does not say.
+	// SubVersion is the client's subscription version, or 0 if unspecified.
 	SubVersion int64
-	// Take gets each message; it is valid until Take returns. False says that there is no room for it: the pull ends before it. There
-	// must be room for one.
+	// Take is called with each message, which is valid until Take returns. It returns false if the message does not
+	// fit, which ends the pull before that message. The first message must fit.
 	Take func(m *Delivered) bool
 
-	body *messageBody // to which Take adds, if it does; only such a pull can be read ahead
+	body *messageBody // the body that Take appends to, if any; required for read-ahead
 }
 
-// defaultPullMessages is what clients ask for by default, and upstream's default limit.
+// defaultPullMessages is the clients' default batch size and Apache RocketMQ's default limit.
 const defaultPullMessages = 32
 
-// PullStatus is the outcome of a pull (class GetMessageStatus). Its text is the remark of the answer.
+// PullStatus is the outcome of a pull (class GetMessageStatus). It is sent as the response's remark.
 type PullStatus string
 
-// Outcomes of a pull, with the codes that clients get.
+// Outcomes of a pull, with their response codes.
 const (
 	Found             PullStatus = "FOUND"                 // 0
 	NoMatchedMessage  PullStatus = "NO_MATCHED_MESSAGE"    // 20
@@ -121,19 +122,19 @@ const (
 	OffsetTooSmall    PullStatus = "OFFSET_TOO_SMALL"      // 21
 )
 
-// Pulled is the answer to a pull.
+// Pulled is the result of a pull.
 type Pulled struct {
 	Status   PullStatus
 	Code     remoting.ResponseCode
-	Messages int // that were taken
-	Bytes    int // of their bodies
-	// Next is the offset to go on from. Min and Max are the queue's bounds.
+	Messages int // number of messages accepted by Take
+	Bytes    int // total size of their bodies
+	// Next is the offset for the next pull. Min and Max are the queue's bounds.
 	Next, Min, Max int64
-	// Waited is how long there was nothing to answer with.
+	// Waited is the time spent waiting for messages.
 	Waited time.Duration
 }
 
-// Who forbids a pull (class ForbiddenType).
+// Reasons for which a pull is forbidden (class ForbiddenType).
 const (
 	forbiddenByGroup      = 2
 	forbiddenByTopic      = 3
@@ -172,7 +173,7 @@ func (f *Front) Pull(ctx context.Context, p *Pull) (Pulled, error) {
 	return pulled, err
 }
 
-// checkPull makes the checks of a pull, and finds its queue and its filter.
+// checkPull validates a pull and resolves its queue and filter.
 func (f *Front) checkPull(ctx context.Context, p *Pull) (*puller, error) {
 	img := f.cluster.Image()
 	if err := checkGroup(p.Group); err != nil {
@@ -214,7 +215,7 @@ func (f *Front) checkPull(ctx context.Context, p *Pull) (*puller, error) {
 	return pull, nil
 }
 
-// readable makes a pull's checks of how the topic is shown.
+// readable checks a pull against the topic's permission and read queue count.
 func (at *place) readable(p *Pull) error {
 	if len(at.topic.Configs) == 0 {
 		return nil
@@ -225,13 +226,14 @@ func (at *place) readable(p *Pull) error {
 		return &Refusal{Code: remoting.NoPermission, Forbidden: forbiddenByTopic,
 			Sentence: "topic \"" + at.topic.Name + "\" may not be read (" + controller.Perm + ")"}
 	case int(p.QueueID) >= shape.read:
-		return refuse(remoting.InvalidParameter, "topic %q has %d queues to read on broker %q, there is no queue %d",
+		return refuse(remoting.InvalidParameter, "topic %q has %d read queues on broker %q; there is no queue %d",
 			at.topic.Name, shape.read, at.shard.Name, p.QueueID)
 	}
 	return nil
 }
 
-// pullFilter is the subscription of the request, or what the client's heartbeat said, or what it says when it is asked.
+// pullFilter returns the subscription from the request or the client's heartbeat. If the heartbeat's version is
+// outdated, it fetches the subscription from the client.
 func (f *Front) pullFilter(ctx context.Context, p *Pull) (*filter.Filter, error) {
 	if p.HasSubscription {
 		return filter.Parse(p.SubscriptionType, p.Subscription)
@@ -241,12 +243,12 @@ func (f *Front) pullFilter(ctx context.Context, p *Pull) (*filter.Filter, error)
 		wanted, err = f.clients.subscription(p.Session, p.Group, p.Topic, p.SubVersion)
 	}
 	if wrong := (*sql92.Error)(nil); errors.As(err, &wrong) {
-		return nil, refuse(remoting.FilterDataNotExist, "%v", err) // as upstream, which keeps no wrong expression of a heartbeat
+		return nil, refuse(remoting.FilterDataNotExist, "%v", err) // as in Apache RocketMQ, which does not store a heartbeat's invalid expression
 	}
 	return wanted, err
 }
 
-// mayPull makes a pull's checks of the group's settings.
+// checkGroupSettings checks a pull against the group's settings.
 func (f *Front) mayPull(img *image.Image, p *Pull, topic, broker string) error {
 	configs := groupConfigs(img, p.Group)
 	if configs == nil {
@@ -260,7 +262,7 @@ func (f *Front) mayPull(img *image.Image, p *Pull, topic, broker string) error {
 	}
 	switch {
 	case !s.Broadcast && f.clients.model(p.Session, p.Group) == remoting.Broadcasting:
-		return forbidden(forbiddenBroadcast, "group %q may not consume as broadcasters (%s=false)", p.Group, controller.BroadcastEnable)
+		return forbidden(forbiddenBroadcast, "group %q may not consume in broadcasting mode (%s=false)", p.Group, controller.BroadcastEnable)
 	case slices.Contains(s.Forbidden, topic):
 		return forbidden(forbiddenSubscription, "group %q may not read topic %q (%s)", p.Group, topic, controller.ForbiddenTopics)
 	}

@@ -6,23 +6,26 @@ import (
 	"sync/atomic"
 )
 
-// A consumer has one pull of a queue under way, so it and the node would work in turns. While it works off a backlog, the node makes its next answers
-// meanwhile. Each pull passes all checks when it comes: only its messages were read earlier.
+// A consumer has one pull in flight per queue, so the consumer and the node would work alternately. While a consumer
+// works through a backlog, the node therefore builds its next responses in advance. Each pull is still fully validated
+// on arrival; only its messages are read early.
 
-// A backlog has at most so many answers waiting. It gets no more once they take aheadBytes, and none that is larger.
+// A backlog buffers at most aheadResponses responses. Read-ahead stops once they total aheadBytes, and larger responses
+// are never buffered.
 const (
 	aheadAnswers = 8
 	aheadBytes   = 256 << 10
 )
 
-// backlog is the answers to the next pulls of one consumer from one queue. One pull at a time has it, and is for the first of them.
+// backlog buffers the responses to one consumer's next pulls from one queue. One pull at a time owns it and takes the
+// first response.
 type backlog struct {
 	answers chan earlyAnswer
-	bytes   atomic.Int64 // that they take
-	queued  atomic.Bool  // for a reader, or one is at it
+	bytes   atomic.Int64 // total size of the responses
+	queued  atomic.Bool  // waiting for a reader, or being filled
 
-	turn   chan struct{} // has an element while somebody reads, who owns what follows
-	next   int64         // behind the last answer
+	turn   chan struct{} // held by the goroutine that is reading; guards the fields below
+	next   int64         // offset after the last response
 	puller puller
 }
 
@@ -31,10 +34,10 @@ type earlyAnswer struct {
 	body   messageBody
 }
 
-// readFirst is the first read of a pull, which may have been done ahead.
+// readFirst performs the first read of a pull, using read-ahead if available.
 func (p *puller) readFirst(ctx context.Context) (pulled Pulled, err error) {
 	f := p.front
-	if p.body == nil || p.popped > 0 || f.options().ColdReads.Enable { // what these get depends on more than a pullKey
+	if p.body == nil || p.popped > 0 || f.options().ColdReads.Enable { // these results depend on more than the pullKey
 		return p.readLimited(ctx)
 	}
 	b, inTime := f.expected.arrived(p.key(p.Offset), f.now())
@@ -58,12 +61,12 @@ func (p *puller) readFirst(ctx context.Context) (pulled Pulled, err error) {
 	return pulled, nil
 }
 
-// leavesBacklog says that the pull after this one finds all it asks for.
+// leavesBacklog reports whether enough messages remain to fill the next pull.
 func (p *puller) leavesBacklog(pulled *Pulled) bool {
 	return pulled.Messages > 0 && pulled.Max-pulled.Next >= int64(p.limit)
 }
 
-// newBacklog is for pulls like p from an offset on.
+// newBacklog returns a backlog for pulls like p, starting at next.
 func newBacklog(p *puller, next int64) *backlog {
 	like := &Pull{Group: p.Group, Topic: p.Topic, QueueID: p.QueueID, body: &messageBody{front: p.front, host: p.body.host, expected: p.body.expected}}
 	like.Take = like.body.add
@@ -77,7 +80,7 @@ func (b *backlog) runsLow() bool {
 	return len(b.answers) <= aheadAnswers/2 && b.bytes.Load() <= aheadBytes/2
 }
 
-// answer gives a pull its messages. It waits for a reader who is at them, and reads them itself if none is.
+// respond returns a pull's messages. It waits for a read in progress, or reads them itself if there is none.
 func (b *backlog) answer(ctx context.Context, p *puller) (Pulled, error) {
 	select {
 	case early := <-b.answers:
@@ -95,7 +98,7 @@ func (b *backlog) answer(ctx context.Context, p *puller) (Pulled, error) {
 	return pulled, err
 }
 
-// handOver makes an early answer that of a pull, with the queue's bounds as they are now.
+// handOver turns a buffered response into the pull's result, with the queue's current bounds.
 func (b *backlog) handOver(early earlyAnswer, p *puller) (Pulled, error) {
 	b.bytes.Add(-int64(cap(early.body.bytes)))
 	bounds, err := p.store.Bounds(p.queue)
@@ -103,7 +106,7 @@ func (b *backlog) handOver(early earlyAnswer, p *puller) (Pulled, error) {
 		return Pulled{}, err
 	}
 	pulled := Pulled{Min: int64(bounds.Start), Max: int64(bounds.Stable)}
-	if p.Offset < pulled.Min { // they were deleted meanwhile
+	if p.Offset < pulled.Min { // the messages were deleted in the meantime
 		pulled.outside(p.Offset)
 		return pulled, nil
 	}
@@ -112,20 +115,21 @@ func (b *backlog) handOver(early earlyAnswer, p *puller) (Pulled, error) {
 	return early.pulled, nil
 }
 
-// fill reads answers until the backlog has enough.
+// fill reads ahead until the backlog is full.
 func (b *backlog) fill(ctx context.Context) {
 	defer b.queued.Store(false)
 	for b.readNext(ctx) {
 	}
 }
 
-// readNext adds an answer, and says whether to go on. What goes wrong is for the pull to meet and to tell.
+// readNext buffers one response and reports whether to continue. Errors are ignored here; the pull encounters and
+// reports them.
 func (b *backlog) readNext(ctx context.Context) bool {
 	select {
 	case b.turn <- struct{}{}:
 		defer func() { <-b.turn }()
 	default:
-		return false // the pull has come, and will ask for more
+		return false // the pull has arrived and will trigger more read-ahead
 	}
 	if len(b.answers) == aheadAnswers || b.bytes.Load() >= aheadBytes {
 		return false

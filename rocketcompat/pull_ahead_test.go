@@ -17,7 +17,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// backlogNode has a topic T with so many messages, of which every third has the tag a. However slow the machine, its consumers come in time.
+// backlogNode opens a node whose topic T has count messages, every third with tag a. Its consumers always qualify for
+// read-ahead, however slow the machine.
 func backlogNode(t *testing.T, count int, size func(i int) int) (*testNode, *testClient) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	e := n.front.expected
@@ -33,7 +34,7 @@ func backlogNode(t *testing.T, count int, size func(i int) int) (*testNode, *tes
 	return n, c
 }
 
-// awaitReadAhead waits until no reader is busy, and returns how many answers wait and their bytes.
+// awaitReadAhead waits until no reader is busy, and returns the number and size of the buffered responses.
 func (n *testNode) awaitReadAhead() (answers int, bytes int64) {
 	e := n.front.expected
 	e.mu.Lock()
@@ -49,7 +50,7 @@ func (n *testNode) awaitReadAhead() (answers int, bytes int64) {
 	return answers, bytes
 }
 
-// wantAsUnexpected pulls, and compares the answer with that to a group that has never pulled.
+// wantAsUnexpected pulls and compares the response with that for a group that has never pulled.
 func wantAsUnexpected(t *testing.T, c *testClient, offset int64, changes ...remoting.Field) *remoting.Command {
 	t.Helper()
 	got := c.call(pullRequest("T", 0, offset, changes...))
@@ -139,7 +140,7 @@ func TestPullSeesWhatChangedSinceItWasReadAhead(t *testing.T) {
 	}
 }
 
-// tally is a counter that can be read.
+// tally is a counter whose value can be read.
 type tally struct {
 	metrics.Counter
 	n atomic.Int64

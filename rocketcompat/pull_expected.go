@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// expectedWithin is how soon a consumer has to come back to be read ahead for. A slower one would gain nothing.
+	// expectedWithin is how soon a consumer must send its next pull to qualify for read-ahead. Slower consumers would
+	// not benefit.
 	expectedWithin = 100 * time.Millisecond
-	// maxExpected bounds the pulls that are expected. More consumers keep the node busy by themselves.
+	// maxExpected limits the expected pulls. More consumers than that keep the node busy without read-ahead.
 	maxExpected = 32
 )
 
-// pullKey is all that the messages of an answer depend on, and the group that wants them.
+// pullKey holds the group and every input that determines the messages of a response.
 type pullKey struct {
 	group, topic string
 	store        *rocketcore.Store
@@ -40,26 +41,27 @@ func (p *puller) key(offset int64) pullKey {
 	}
 }
 
-// expectedPulls are the next pulls of consumers that have a backlog.
+// expectedPulls tracks the next pulls of consumers that have a backlog.
 type expectedPulls struct {
-	low chan *backlog // that wait for a reader
+	low chan *backlog // backlogs waiting for a reader
 
 	mu     sync.Mutex // guards what follows
 	within time.Duration
 	pulls  map[pullKey]expectedPull
-	here   int // pulls that have arrived and keep their places for the next ones: a consumer who lost its place would lose its answers
+	here   int // arrived pulls that reserve a slot for the next one; losing the slot would discard the buffered responses
 }
 
 type expectedPull struct {
 	since   time.Time
-	backlog *backlog // nil until the consumer has come back in time once
+	backlog *backlog // nil until the consumer has pulled again in time once
 }
 
 func newExpectedPulls() *expectedPulls {
 	return &expectedPulls{low: make(chan *backlog, maxExpected), within: expectedWithin, pulls: map[pullKey]expectedPull{}}
 }
 
-// startReaders has half of the processors read ahead, until ctx ends. Were all at it, none would be left to take requests and send answers.
+// startReaders starts read-ahead goroutines for half of the processors, until ctx is done. The other half stays
+// available to read requests and send responses.
 func (e *expectedPulls) startReaders(ctx context.Context, running *sync.WaitGroup) {
 	for range max(runtime.GOMAXPROCS(0)/2, 1) {
 		running.Go(func() {
@@ -75,7 +77,7 @@ func (e *expectedPulls) startReaders(ctx context.Context, running *sync.WaitGrou
 	}
 }
 
-// fill has a reader fill a backlog, unless too many wait for one.
+// fill queues a backlog for a reader, unless the queue is full.
 func (e *expectedPulls) fill(b *backlog) {
 	if b.queued.Swap(true) {
 		return
@@ -87,7 +89,8 @@ func (e *expectedPulls) fill(b *backlog) {
 	}
 }
 
-// add expects a pull; false if there is no room, or another consumer's is the same. A consumer that came in time has its place still.
+// add registers an expected pull. It returns false if the limit is reached or another consumer has the same key. A
+// consumer that arrived in time keeps its slot.
 func (e *expectedPulls) add(k pullKey, b *backlog, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -102,7 +105,7 @@ func (e *expectedPulls) add(k pullKey, b *backlog, now time.Time) bool {
 	return true
 }
 
-// arrived takes a pull out of the expected ones. If it came in time, leave has to follow.
+// arrived removes a pull from the expected pulls. If it arrived in time, the caller must call leave.
 func (e *expectedPulls) arrived(k pullKey, now time.Time) (b *backlog, inTime bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -123,14 +126,14 @@ func (e *expectedPulls) leave() {
 	e.here--
 }
 
-// expire forgets the pulls that did not come.
+// expire removes the pulls that did not arrive in time.
 func (e *expectedPulls) expire(now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.dropLate(now)
 }
 
-// dropLate needs mu. The garbage collector gets their answers.
+// dropLate removes late pulls and leaves their responses to the garbage collector. The caller must hold mu.
 func (e *expectedPulls) dropLate(now time.Time) {
 	maps.DeleteFunc(e.pulls, func(_ pullKey, p expectedPull) bool { return e.isLate(p, now) })
 }

@@ -9,28 +9,28 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// comparedBytes bounds what one read of a queue compares with an expression: its terms times the properties of the messages. A usual
-// expression gets as far as scannedBytes lets it; one of thousands of terms would keep a core busy for seconds.
+// comparedBytes limits the filter work of one queue read, measured as expression terms times property bytes. A typical
+// expression reaches scannedBytes first; one with thousands of terms would otherwise occupy a core for seconds.
 const comparedBytes = 256 << 20
 
-// termBytes is what a term costs that finds no properties to look through.
+// termBytes is the base cost of evaluating a term.
 const termBytes = 64
 
-// matcher asks a filter about the messages of one read.
+// matcher applies a filter to the messages of one read.
 type matcher struct {
 	front     *Front
 	filter    *filter.Filter
-	candidate candidate // the message that it was asked about last
-	encoded   []byte    // memory for its properties
+	candidate candidate // the last message evaluated
+	encoded   []byte    // buffer for its properties
 	compared  int       // see comparedBytes
 }
 
-// wants asks the filter for a record's tag.
+// wants reports whether the filter accepts a record's tag.
 func (m *matcher) wants(r *message.Record) bool {
 	return !m.filter.ByTag() || m.filter.Wants(r.Tag())
 }
 
-// matches asks the filter for a message's properties.
+// matches reports whether the filter accepts a message's properties.
 func (m *matcher) matches(d *Delivered) bool {
 	terms := m.filter.Terms()
 	if terms == 0 {
@@ -53,16 +53,16 @@ func (m *matcher) matches(d *Delivered) bool {
 	return matched
 }
 
-// isSpent says that the read has compared enough, and ends with the message at hand.
+// overBudget reports whether the read has reached comparedBytes and must end with the current message.
 func (m *matcher) isSpent() bool { return m.compared >= comparedBytes }
 
-// candidate shows a message to a filter with the properties that its consumer would find.
+// candidate exposes a message to a filter, with the properties that its consumer would see.
 type candidate struct {
 	table []byte // encoded
 	added string // see DeliveryProperties
 }
 
-// Property implements sql92.Properties. Of several properties of one name the last counts, as for clients.
+// Property implements sql92.Properties. For duplicate names the last value wins, as in clients.
 func (c *candidate) Property(name string) []byte {
 	if strings.Contains(c.added, name) {
 		for added, value := range remoting.Properties(c.added) {

@@ -15,12 +15,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// bySQL makes a pull one with an expression.
+// bySQL sets a pull's filter expression.
 func bySQL(expression string) remoting.Field { return with("subscription", expression) }
 
 var isSQL = with("expressionType", "SQL92")
 
-// store appends records to queue 0 of a topic as a Kafka client's batch.
+// store0 appends records to queue 0 of a topic as a Kafka batch.
 func (n *testNode) store0(topic string, codec message.Codec, records ...message.Record) {
 	n.t.Helper()
 	_, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, topic, 0), Batch: message.Build(records, message.BuildOptions{Codec: codec})}).Wait(n.t.Context())
@@ -31,8 +31,8 @@ func header(name, value string) message.Header {
 	return message.Header{Key: name, Value: []byte(value)}
 }
 
-// TestPullBySQL: an expression sees the properties that its consumer would get, whichever protocol wrote the message, and the offset moves over
-// what does not match.
+// TestPullBySQL checks that an expression sees the same properties as the consumer, whichever protocol wrote the
+// message, and that the offset advances past non-matching messages.
 func TestPullBySQL(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -45,7 +45,7 @@ func TestPullBySQL(t *testing.T) {
 		message.Record{Value: []byte("x"), Headers: []message.Header{header("region", "eu"), header("region", "us"), header("REAL_TOPIC", "forged")}},
 		message.Record{Value: []byte("x"), Headers: []message.Header{header("region", "")}})
 	wantCode(t, c.call(sendV2("T", 0, "x", "TIMER_DELAY_MS\x011\x02region\x01eu\x02")), remoting.Success)
-	wantCode(t, c.call(pullRequest("T", 0, 6, with("sysFlag", "6"))), remoting.Success) // it waits until that is delivered
+	wantCode(t, c.call(pullRequest("T", 0, 6, with("sysFlag", "6"))), remoting.Success) // waits until the delayed message is delivered
 	for _, tt := range []struct {
 		expression string
 		offsets    []int64
@@ -75,7 +75,8 @@ func TestPullBySQL(t *testing.T) {
 	}
 }
 
-// TestSubscriptionBySQL: an expression that a heartbeat brought counts for pulls that name none. One that is wrong fails them, and says where.
+// TestSubscriptionBySQL checks that a heartbeat's expression applies to pulls without one. An invalid expression fails
+// those pulls with the position of the error.
 func TestSubscriptionBySQL(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -110,7 +111,7 @@ func TestSubscriptionBySQL(t *testing.T) {
 	}
 }
 
-// TestLongPollBySQL: a pull that waits is answered when a message matches, and not before.
+// TestLongPollBySQL checks that a long poll completes only when a message matches.
 func TestLongPollBySQL(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -128,7 +129,8 @@ func TestLongPollBySQL(t *testing.T) {
 	}
 }
 
-// TestSelectiveFilter: a filter that declines a long backlog gets through it in requests of bounded work, however dear it is.
+// TestSelectiveFilter checks that a filter that rejects a long backlog does bounded work per request, however expensive
+// it is.
 func TestSelectiveFilter(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -139,8 +141,8 @@ func TestSelectiveFilter(t *testing.T) {
 	n.store0("T", message.CodecZstd, records...)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	for _, tt := range []struct {
-		name, expression string
-		least, most      int // pulls
+		name, expression   string
+		minPulls, maxPulls int // expected range of pulls
 	}{
 		{"cheap", "i = 4999", 1, 1},
 		{"dear", strings.Repeat("i = -1 OR ", 1600) + "i = 4999", 4, 20},
@@ -163,13 +165,13 @@ func TestSelectiveFilter(t *testing.T) {
 			}
 		}
 		t.Logf("%s: %d pulls in %v", tt.name, pulls, time.Since(began))
-		if pulls < tt.least || pulls > tt.most {
-			t.Errorf("%s: %d pulls, want %d to %d", tt.name, pulls, tt.least, tt.most)
+		if pulls < tt.minPulls || pulls > tt.maxPulls {
+			t.Errorf("%s: %d pulls, want %d to %d", tt.name, pulls, tt.minPulls, tt.maxPulls)
 		}
 	}
 }
 
-// BenchmarkFilter measures what a filter costs that declines everything, for each message of the backlog.
+// BenchmarkFilter measures the cost per backlog message of a filter that rejects everything.
 func BenchmarkFilter(b *testing.B) {
 	for _, batch := range []int{1, 64} {
 		n := openNode(b, vfs.NewMemory(), nil)

@@ -9,17 +9,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A group that has popped and pulls again begins with the first message that it has not acknowledged. Of those behind it, up to the last that was
-// popped, it gets what it has not acknowledged either. What its consumers commit there settles that, as if they had popped.
+// A group that switches from POP back to pull resumes at its first unacknowledged message. Up to the last popped
+// offset, it receives only unacknowledged messages. Offsets committed in that range acknowledge the messages, as with
+// POP.
 
-// pulledQueue is how consumers pull a queue of which their group has popped messages.
+// pulledQueue is the pull state of a queue from which the group has popped messages.
 type pulledQueue struct {
 	offset int64     // of the latest pull
-	looked time.Time // at what the group has committed
-	again  bool      // somebody has gone back behind what is acknowledged, and wants everything again
+	looked time.Time // when the committed offset was last checked
+	again  bool      // a consumer rewound below the acknowledged offset and must get every message again
 }
 
-// afterPop finds out how far a pull has to pass over what its group has acknowledged.
+// afterPop determines the offset up to which a pull must skip messages that its group has acknowledged.
 func (f *Front) afterPop(ctx context.Context, p *puller) error {
 	lent, ok := p.store.LentQueue(p.Group, p.queue)
 	if !ok || lent.Out == 0 || message.Offset(p.Offset) >= lent.Next || f.clients.model(p.Session, p.Group) == remoting.Broadcasting {
@@ -33,14 +34,14 @@ func (f *Front) afterPop(ctx context.Context, p *puller) error {
 	defer g.leave()
 	last := g.pulled[p.queue]
 	last.again = last.again || message.Offset(p.Offset) < lent.Settled
-	if p.Offset < last.offset || now.Sub(last.looked) >= popLook { // who goes back may have been reset
+	if p.Offset < last.offset || now.Sub(last.looked) >= popLook { // a rewind may mean that the offset was reset
 		offsets, err := f.committedOffsets(ctx, p.Group)
 		if err != nil {
 			return err
 		}
 		c := offsets[p.queue]
 		if c == nil {
-			return nil // an operator has deleted it
+			return nil // an operator deleted the offset
 		}
 		if err := f.placePulled(ctx, g, &p.place, p.Group, c); err != nil {
 			return err
@@ -55,8 +56,9 @@ func (f *Front) afterPop(ctx context.Context, p *puller) error {
 	return nil
 }
 
-// placePulled has what a group was lent of a queue follow what it has committed. An offset that was not committed for consumers that pop ends their
-// part: an operator has reset the group, or it has pulled all that was popped. It is the caller's turn.
+// reconcilePulled moves a group's leases in a queue to its committed offset. An offset that is not marked as leased
+// drops the lease state: either an operator reset the group, or the group has pulled all popped messages. The caller
+// must hold the group's turn.
 func (f *Front) placePulled(ctx context.Context, g *popGroup, at *place, group string, c *queueOffset) error {
 	if c.Lent {
 		return f.placeQueue(ctx, at, group, c)
@@ -65,7 +67,7 @@ func (f *Front) placePulled(ctx context.Context, g *popGroup, at *place, group s
 	return at.store.PlaceLeases(ctx, group, at.queue, rocketcore.Forget, 0)
 }
 
-// isSettled says whether the group has acknowledged a message that it had popped, and else how often that was delivered then.
+// isAcknowledged reports whether the group has acknowledged a popped message and, if not, its delivery count.
 func (p *puller) isSettled(offset message.Offset) (times int32, settled bool) {
 	if offset >= p.popped {
 		return 0, false

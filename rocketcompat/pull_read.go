@@ -11,23 +11,23 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// puller is a pull that passed its checks.
+// puller is a validated pull in progress.
 type puller struct {
 	*Pull
 	place
 	matcher
 	limit int // messages
 	bytes int
-	// popped is where what the group had popped ends; see afterPop.
+	// popped is the end of the range that the group has popped; see afterPop.
 	popped message.Offset
-	retry  bool      // the queue is of the retry topic of a group that pops
-	last   Delivered // the message that was shown last
-	table  []byte    // memory for its properties
+	retry  bool      // the queue belongs to a POP group's retry topic
+	last   Delivered // the message last returned by show
+	table  []byte    // buffer for its properties
 }
 
-// Bounds of one read of a queue. A step is what is read from the log at a time: a batch of a Kafka client may hold far more records than
-// were asked for. While the filter declines what is read, steps grow up to so many times the messages that are wanted. scannedBytes is how
-// much is read when it declines everything.
+// Limits for one read of a queue. The log is read in steps, because a Kafka batch may hold far more records than
+// requested. While the filter rejects messages, steps grow up to maxAhead times the requested number. scannedBytes is
+// the total read if it rejects everything.
 const (
 	stepBytes    = 128 << 10
 	maxAhead     = 64
@@ -53,7 +53,7 @@ func (p *puller) readSteps(ctx context.Context, from int64) (Pulled, error) {
 		})
 		pulled.Min, pulled.Max = int64(got.Start), int64(got.Stable)
 		if errors.Is(err, rocketcore.ErrOffsetOutOfRange) && pulled.Messages == 0 {
-			pulled.outside(pulled.Next) // from the beginning, or since the queue's start has passed what was read
+			pulled.outside(pulled.Next) // out of range initially, or the queue's start has passed the read position
 			return pulled, nil
 		}
 		if err != nil && pulled.Messages == 0 {
@@ -93,7 +93,7 @@ func (p *Pulled) inside(from int64) {
 	}
 }
 
-// outside says where a consumer whose offset is not in the queue should go on.
+// outside sets the outcome and the next offset for an out-of-range read.
 func (p *Pulled) outside(from int64) {
 	p.Code = remoting.PullOffsetMoved
 	switch {
@@ -106,9 +106,9 @@ func (p *Pulled) outside(from int64) {
 	}
 }
 
-// take hands the wanted messages of some batches to the client, up to the limits, and moves Next behind the last one that was read. It reports
-// whether a limit was reached. It skips a batch that can't be decoded and a record that no client's frame can hold: consumers would wait
-// before them for ever.
+// take passes the matching messages of some batches to the client, up to the limits, and advances Next past the last
+// message read. It reports whether a limit was reached. It skips undecodable batches and records too large for a
+// client's frame, which would otherwise block consumers forever.
 func (p *puller) take(ctx context.Context, pulled *Pulled, got rocketcore.ReadResult) (full bool, err error) {
 	from := message.Offset(pulled.Next)
 	for i := range got.Batches {
@@ -155,20 +155,20 @@ func (p *puller) take(ctx context.Context, pulled *Pulled, got rocketcore.ReadRe
 	return pulled.Messages == p.limit, nil
 }
 
-// maxBodyBytes is the largest body that clients take: their frame, less what header and properties may need.
+// maxBodyBytes is the largest body that clients accept: their frame limit, less space for the header and properties.
 const maxBodyBytes = remoting.MaxFrameBytes - 128<<10
 
 // skip logs that a pull skips a record of a Kafka client that is larger than a RocketMQ client's frame.
 func (f *Front) skip(p *puller, offset message.Offset, size int) {
 	f.counters.oversized.Inc()
-	f.log.Warn("a RocketMQ consumer steps over a record that its protocol cannot carry", "topic", p.Topic, "queue", p.QueueID,
+	f.log.Warn("skipping record that exceeds the RocketMQ frame limit", "topic", p.Topic, "queue", p.QueueID,
 		"offset", offset, "group", p.Group, "bytes", size, "limit", maxBodyBytes)
 }
 
-// usualTableBytes is room for a message's id, tag and keys.
+// usualTableBytes is enough for a message's id, tag and keys.
 const usualTableBytes = 128
 
-// show makes the message that a consumer gets of a record. It is valid until the next call.
+// show converts a record to the message that a consumer receives. The result is valid until the next call.
 func (p *puller) show(found *rocketcore.Found, r *message.Record, attributes *message.Attributes, offset message.Offset) *Delivered {
 	p.last.Message = message.Bare(r, attributes)
 	p.last.place(p.Topic, p.QueueID, found, r, offset)
@@ -180,8 +180,8 @@ func (p *puller) show(found *rocketcore.Found, r *message.Record, attributes *me
 	return &p.last
 }
 
-// wait holds the pull and reads again whenever something arrives, until there is something for this client or the time is over. Messages that
-// the filter declines don't end the wait; the offset behind them is in the answer.
+// wait holds the pull and rereads whenever messages arrive, until one matches or the poll times out. Messages that the
+// filter rejects do not end the wait; the response carries the offset after them.
 func (p *puller) wait(ctx context.Context, empty Pulled) (Pulled, error) {
 	timer := time.NewTimer(min(p.Suspend, p.front.options().MaxSuspend))
 	defer timer.Stop()
@@ -218,7 +218,7 @@ func (p *puller) wait(ctx context.Context, empty Pulled) (Pulled, error) {
 	}
 }
 
-// finalRead is the last read, after which the client is answered in any case.
+// finalRead is the last read of a long poll. Its result is always sent.
 func (p *puller) finalRead(ctx context.Context, at int64) (Pulled, error) {
 	pulled, err := p.read(ctx, at)
 	if err == nil && pulled.Code == remoting.PullNotFound && at > p.Offset {
@@ -227,7 +227,7 @@ func (p *puller) finalRead(ctx context.Context, at int64) (Pulled, error) {
 	return pulled, err
 }
 
-// moved answers a consumer whose offset was reset: it is to go on at target.
+// moved returns the result that redirects a consumer to target after an offset reset.
 func (p *puller) moved(target int64) (Pulled, error) {
 	b, err := p.store.Bounds(p.queue)
 	if err != nil {

@@ -25,7 +25,7 @@ func queueOf(n *testNode, topic string, number int32) message.Queue {
 
 func with(name, value string) remoting.Field { return remoting.Field{Name: name, Value: value} }
 
-// Every status with its code and the offset to go on from.
+// Checks every pull status with its code and next offset.
 func TestPullStatuses(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("empty", 1)
@@ -79,7 +79,7 @@ func TestPullRefusals(t *testing.T) {
 		"unknown queue":   {pullRequest("T", 1, 0), remoting.InvalidParameter},
 		"bad group":       {pullRequest("T", 0, 0, with("consumerGroup", "a b")), remoting.InvalidParameter},
 		"no tag":          {pullRequest("T", 0, 0, with("subscription", " || ")), remoting.SubscriptionParseFailed},
-		"SQL":             {pullRequest("T", 0, 0, with("expressionType", "SQL92")), remoting.SubscriptionParseFailed}, // * is none
+		"SQL":             {pullRequest("T", 0, 0, with("expressionType", "SQL92")), remoting.SubscriptionParseFailed}, // * is not valid SQL92
 		"no subscription": {pullRequest("T", 0, 0, with("sysFlag", "0")), remoting.SubscriptionNotExist},
 	} {
 		if answer := c.call(tt.request); remoting.ResponseCode(answer.Code) != tt.code || answer.Remark == "" {
@@ -88,7 +88,8 @@ func TestPullRefusals(t *testing.T) {
 	}
 }
 
-// A pull gets at most as many messages and bytes as it asks for, at most 32 unless the node is told otherwise, and at least one.
+// A pull returns at least one message, and at most the requested count and bytes. The node's default limit is 32
+// messages.
 func TestPullLimits(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -113,21 +114,21 @@ func TestPullLimits(t *testing.T) {
 	}
 }
 
-// awaitHeld waits until the server holds so many pulls.
+// awaitHeld waits until the server holds the given number of pulls.
 func (n *testNode) awaitHeld(want int64) {
 	for n.server.Held() != want {
 		runtime.Gosched()
 	}
 }
 
-// awaitWaiting returns when a poll has looked at a queue and waits for it to grow.
+// awaitWaiting waits until a long poll has read a queue and is waiting for new messages.
 func (n *testNode) awaitWaiting(topic string, number int32) {
 	for q := queueOf(n, topic, number); !n.store.Waits(q); {
 		runtime.Gosched()
 	}
 }
 
-// A consumer that waits is woken by the message: it has it long before its wait is over, and before any clock would look.
+// A new message wakes a long poll directly, well before the timeout and without any periodic check.
 func TestLongPollWakes(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -148,12 +149,12 @@ func TestLongPollWakes(t *testing.T) {
 	}
 	slices.Sort(delays)
 	t.Logf("half have their message %v after its producer is answered, all within %v", delays[len(delays)/2], delays[len(delays)-1])
-	if delays[0] > time.Second { // what else runs on this machine may hold up any one of them
+	if delays[0] > time.Second { // other load on the machine can delay any single one
 		t.Errorf("a waiting consumer gets a message %v after its producer is answered", delays[0])
 	}
 }
 
-// Messages with other tags don't wake a consumer that waits, and are behind it when its time is over.
+// Messages with other tags do not wake a long poll, and its response skips past them.
 func TestLongPollSleepsThroughOtherTags(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -174,7 +175,7 @@ func TestLongPollSleepsThroughOtherTags(t *testing.T) {
 	answer = consumer.call(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "20")))
 	wantCode(t, answer, remoting.PullNotFound)
 
-	// The same, but nothing that is wanted comes before the wait is over: the listener ends it.
+	// The same, but no matching message arrives, and closing the listener ends the wait.
 	pulling = consumer.start(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "60000")))
 	n.awaitHeld(1)
 	n.awaitWaiting("T", 0)
@@ -191,7 +192,7 @@ func TestLongPollSleepsThroughOtherTags(t *testing.T) {
 	}
 }
 
-// A listener that closes answers the pulls that wait.
+// A closing listener completes the held pulls.
 func TestLongPollEndsWithTheListener(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -206,7 +207,7 @@ func TestLongPollEndsWithTheListener(t *testing.T) {
 	}
 }
 
-// What a Kafka producer wrote is a message with key, tag and headers.
+// A Kafka record is delivered as a message with key, tag and headers.
 func TestPullOfKafkaRecords(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -249,7 +250,7 @@ func TestPullOfKafkaRecords(t *testing.T) {
 	}
 }
 
-// A record that no RocketMQ client could take in one frame does not hold its queue up, nor break a connection.
+// A record too large for a RocketMQ frame neither blocks its queue nor breaks the connection.
 func TestPullStepsOverATooLargeRecord(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -278,7 +279,7 @@ func TestPullStepsOverATooLargeRecord(t *testing.T) {
 	}
 }
 
-// A batch that nobody can decode does not hold its queue up: consumers go on behind it.
+// An undecodable batch does not block its queue: consumers continue after it.
 func TestPullStepsOverUndecodableBatches(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("orders", 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// uniqueQuery marks a query by the client's own id of a message (MixAll.UNIQUE_MSG_QUERY_FLAG).
+// uniqueQuery marks a query by client-assigned message id (MixAll.UNIQUE_MSG_QUERY_FLAG).
 const uniqueQuery = "_UNIQUE_KEY_QUERY"
 
 // Index types of newer clients (class MessageConst): by key, by unique id, by tag.
@@ -42,7 +42,7 @@ func queryMessage(ctx context.Context, r *request) *remoting.Command {
 	return r.queried(r.body(body, err), &found)
 }
 
-// queried adds the fields that answers of every code have.
+// queried adds the fields that every query response has, whatever its code.
 func (r *request) queried(answer *remoting.Command, found *Queried) *remoting.Command {
 	answer.IntField("indexLastUpdateTimestamp", found.LastTime)
 	answer.IntField("indexLastUpdatePhyoffset", int64(found.LastPosition))
@@ -68,35 +68,37 @@ func viewMessage(ctx context.Context, r *request) *remoting.Command {
 	return answer.IntField(remoting.PartitionField, int64(found.Partition))
 }
 
-// Query asks for the messages of a topic on one broker that have a key (code 12, class QueryMessageProcessor).
+// Query is a request for the messages with a given key, in one topic on one broker (code 12, class
+// QueryMessageProcessor).
 type Query struct {
 	Via    Endpoint
 	Topic  string
 	Broker string // "" from old clients
-	// Key is one key, as a whole. Messages are found by the parts of KEYS between blanks and by UNIQ_KEY, and records that
-	// Kafka clients wrote by their keys.
+	// Key is matched exactly against the space-separated parts of KEYS, against UNIQ_KEY, and against the keys of Kafka
+	// records.
 	Key string
-	// Unique asks for the client's own id (UNIQ_KEY) alone.
+	// Unique restricts the query to the client-assigned id (UNIQ_KEY).
 	Unique bool
-	// Max bounds the messages; not positive, or more than Options.QueryMessages: that many.
+	// Max limits the number of messages. Options.QueryMessages applies if Max is larger or not positive.
 	Max int
-	// Begin and End are the first and the last store time, ms. Clients take Begin from the id that they look for, and so from the
-	// clock and the time zone of its sender: a unique id that was not stored since then is looked for from the start.
+	// Begin and End are inclusive bounds on the store time, in ms. Clients derive Begin from the message id, and
+	// therefore from the producer's clock and time zone, so a unique id that is not found after Begin is searched again
+	// without a lower bound.
 	Begin, End int64
 }
 
-// queryBytes bounds the answer to a query, but that one message always fits.
+// queryBytes limits the size of a query response. At least one message is always returned.
 const queryBytes = 8 << 20
 
-// Queried is the answer to a Query.
+// Queried is the result of a Query.
 type Queried struct {
-	Messages []Delivered // the latest first
-	// LastTime and LastPosition say how far the broker's log has come that was looked at.
+	Messages []Delivered // newest first
+	// LastTime and LastPosition are the end of the log that was searched.
 	LastTime     int64
 	LastPosition message.Position
 }
 
-// Query finds messages by a key. None is code 22.
+// Query finds messages by key. An empty result is an error with code 22.
 func (f *Front) Query(ctx context.Context, q *Query) (Queried, error) {
 	img := f.cluster.Image()
 	if q.Key == "" {
@@ -154,7 +156,7 @@ func (f *Front) matches(t *image.Topic, name string, found []rocketcore.Match) (
 	for i := range found {
 		m := &found[i]
 		if int(m.Batch.Queue.Number) >= len(t.Queues) {
-			continue // it was added after the image that is looked at
+			continue // the queue is newer than this image
 		}
 		attributes, err := attributesOf(&m.Batch)
 		if err != nil {
@@ -165,8 +167,9 @@ func (f *Front) matches(t *image.Topic, name string, found []rocketcore.Match) (
 	return out, nil
 }
 
-// View shows the message at a position, which is what its offset message id says (code 33). A delayed or transactional message is
-// shown where it was delivered, and before that with offset -1. The topic's name is optional; old clients don't send it.
+// View returns the message at a position, as encoded in its offset message id (code 33). A delayed or transactional
+// message has the offset at which it was delivered, or -1 before delivery. The topic is optional; old clients do not
+// send it.
 func (f *Front) View(ctx context.Context, via Endpoint, broker, topic string, at message.Position) (Delivered, error) {
 	img := f.cluster.Image()
 	s, err := f.shard(img, via, broker)
@@ -177,8 +180,8 @@ func (f *Front) View(ctx context.Context, via Endpoint, broker, topic string, at
 	if err != nil {
 		return Delivered{}, err
 	}
-	// SYSTEM_ERROR is upstream's code here; its sentence has the offset too.
-	missing := refuse(remoting.SystemError, "broker %q has no message at physical offset %d, or has it no more", s.Name, int64(at))
+	// Apache RocketMQ also returns SYSTEM_ERROR here, with the offset in the remark.
+	missing := refuse(remoting.SystemError, "broker %q has no message at physical offset %d; it may have been deleted", s.Name, int64(at))
 	found, ordinal, err := store.Resolve(ctx, at)
 	if errors.Is(err, rocketcore.ErrNotFound) {
 		return Delivered{}, missing

@@ -24,7 +24,7 @@ func queryRequest(topic, key string, changes ...remoting.Field) *remoting.Comman
 	return r
 }
 
-// bodiesIn are those of an answer's messages.
+// bodiesIn returns the bodies of a response's messages.
 func bodiesIn(t *testing.T, answer *remoting.Command) (list []string) {
 	t.Helper()
 	for _, m := range messages(t, answer) {
@@ -103,7 +103,7 @@ func TestQueryMessage(t *testing.T) {
 	}
 }
 
-// TestQueryBySendersClock looks for a message from when its id says that it was sent, by a clock that is ahead.
+// TestQueryBySendersClock searches from the send time in a message id, which was set by a clock that runs ahead.
 func TestQueryBySendersClock(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -137,7 +137,7 @@ func TestQueryIsCapped(t *testing.T) {
 			t.Errorf("maxNum %s: %v", most, got)
 		}
 	}
-	for i := range 5 { // more than fits into one answer
+	for i := range 5 { // more than fits into one response
 		wantCode(t, c.call(sendV2("T", 0, strings.Repeat("x", 3<<20), fmt.Sprint("KEYS\x01large\x02UNIQ_KEY\x01", i, "\x02"))), remoting.Success)
 	}
 	found := messages(t, c.call(queryRequest("T", "large")))
@@ -183,8 +183,8 @@ func TestViewMessageByID(t *testing.T) {
 	wantCode(t, c.call(remoting.NewRequest(remoting.ViewMessageByID)), remoting.InvalidParameter)
 }
 
-// TestViewWhatHadNoOffset wants the ids that senders of delayed and transactional messages got to lead to them, before they are
-// delivered and after.
+// TestViewDelayedAndTransactionalMessages checks that the ids returned for delayed and transactional sends resolve both
+// before and after delivery.
 func TestViewWhatHadNoOffset(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)

@@ -9,11 +9,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// maxQueueEntries bounds one look into a queue's index.
+// maxQueueEntries limits the index entries per request.
 const maxQueueEntries = 1000
 
-// queueEntries serves QUERY_CONSUME_QUEUE: what a queue's index says of some messages from an offset on and, with a group, whether its
-// subscription matches them.
+// queueEntries serves QUERY_CONSUME_QUEUE: a queue's index entries from an offset and, if a group is given, whether its
+// subscription matches each.
 func queueEntries(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	q := r.queue(fields)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// amount counts messages, and their bytes where those are known.
+// amount is a count of messages and, if known, their bytes.
 type amount struct{ messages, bytes int64 }
 
 // sample is the value of a counter at a time.
@@ -14,7 +14,7 @@ type sample struct {
 	amount
 }
 
-// window says how many samples are kept, and how far apart they are (class StatsItem).
+// window is the number and spacing of retained samples (class StatsItem).
 type window struct {
 	every time.Duration
 	keep  int
@@ -25,24 +25,24 @@ var windows = [3]window{{sampleInterval, 7}, {10 * time.Minute, 7}, {time.Hour, 
 
 const sampleInterval = 10 * time.Second
 
-// rated is a counter that only rises, with its samples.
+// sampledCounter is a monotonic counter with its samples.
 type rated struct {
 	now  sample
 	past [len(windows)][]sample // oldest first
 }
 
-// rates samples counters that exist anyway, such as the ends of queues. A counter that does not change costs hardly anything. It is not safe for
-// concurrent use.
+// rates samples existing counters, such as queue end offsets. A counter that does not change costs almost nothing. It
+// is not safe for concurrent use.
 type rates[K comparable] struct {
-	limit int // of all
+	limit int // maximum number of counters
 	all   map[K]*rated
 	last  map[K]amount // values of the last sample
-	at    int64        // when that was taken, ms; 0: there was none
+	at    int64        // time of the last sample, in ms; 0 if none
 }
 
 func newRates[K comparable](limit int) *rates[K] { return &rates[K]{limit: limit, all: map[K]*rated{}} }
 
-// sample takes the values of the counters, and keeps the map. Counters that are not in it are forgotten.
+// sample records the counters' values and takes ownership of the map. Counters missing from it are dropped.
 func (r *rates[K]) sample(now int64, counters map[K]amount) {
 	for k, at := range counters {
 		x, before := r.all[k], r.last[k]
@@ -81,7 +81,7 @@ func (x *rated) add(s sample) {
 	}
 }
 
-// rate is how much a counter rose within a time.
+// rate is the increase of a counter over a period.
 type rate struct {
 	amount
 	over time.Duration

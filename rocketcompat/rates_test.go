@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestRates lets messages come at known rates over two days, and looks back.
+// TestRates feeds messages at known rates for two days and checks the computed rates.
 func TestRates(t *testing.T) {
 	r := newRates[string](3)
 	now := int64(1_000_000)
@@ -51,7 +51,7 @@ func TestRates(t *testing.T) {
 	if got := r.within("a", 0).bytes; got != 6000 {
 		t.Errorf("%d bytes in a minute", got)
 	}
-	put["b"] = 0 // it was deleted, and made again
+	put["b"] = 0 // deleted and recreated
 	run(sampleInterval, map[string]int64{"b": 7})
 	want("b", "70 in 10s, 70 in 10s, 70 in 10s, 7.0 7.0 7.0 ")
 	run(26*time.Hour, map[string]int64{"a": 1})

@@ -30,15 +30,15 @@ func recallMessage(ctx context.Context, r *request) *remoting.Command {
 	return answer
 }
 
-// RecallMessage takes a delayed message back, by the handle that its send returned, and returns its UNIQ_KEY. One that was
-// delivered can't be recalled any more, and the answer says so.
+// RecallMessage cancels a delayed message by the handle that its send returned, and returns its UNIQ_KEY. It fails if
+// the message has already been delivered.
 func (f *Front) RecallMessage(ctx context.Context, via Endpoint, topic, handle string) (string, error) {
 	h, err := parseRecallHandle(handle)
 	if err != nil {
 		return "", err
 	}
 	if topic != h.topic {
-		return "", refuse(remoting.IllegalOperation, "the recall handle is of topic %q, not %q", clip(h.topic), clip(topic))
+		return "", refuse(remoting.IllegalOperation, "the recall handle is for topic %q, not %q", clip(h.topic), clip(topic))
 	}
 	store, t, shard, err := f.delayedIn(via, h.broker, topic)
 	if err != nil {
@@ -63,15 +63,16 @@ func (f *Front) RecallMessage(ctx context.Context, via Endpoint, topic, handle s
 		return "", refuse(remoting.IllegalOperation, "too late: message %s was due at %s and has been delivered or recalled", clip(h.uniqKey),
 			time.UnixMilli(h.due).UTC().Format(time.RFC3339Nano))
 	}
-	return "", refuse(remoting.IllegalOperation, "message %s does not wait to be delivered: it was recalled or delivered before", clip(h.uniqKey))
+	return "", refuse(remoting.IllegalOperation, "message %s is not pending: it has already been recalled or delivered", clip(h.uniqKey))
 }
 
-// recallHandle names a delayed message for RECALL_MESSAGE (class RecallMessageHandle): base64url of five words.
+// recallHandle returns the RECALL_MESSAGE handle of a delayed message (class RecallMessageHandle): five space-separated
+// fields in base64url.
 func recallHandle(topic, broker string, due int64, uniqKey string) string {
 	return base64.URLEncoding.EncodeToString([]byte(strings.Join([]string{"v1", topic, broker, strconv.FormatInt(due, 10), uniqKey}, " ")))
 }
 
-// recall is what a recall handle says.
+// recall is a decoded recall handle.
 type recall struct {
 	topic, broker string
 	due           int64
@@ -82,7 +83,7 @@ type recall struct {
 const maxHandle = 4 << 10
 
 func parseRecallHandle(handle string) (recall, error) {
-	bad := refuse(remoting.IllegalOperation, "recall handle %q is not one that a send of a delayed message returned", clip(handle))
+	bad := refuse(remoting.IllegalOperation, "invalid recall handle %q: use the handle returned by the send of a delayed message", clip(handle))
 	if len(handle) > maxHandle {
 		return recall{}, bad
 	}
@@ -101,17 +102,17 @@ func parseRecallHandle(handle string) (recall, error) {
 	return recall{topic: words[1], broker: words[2], due: due, uniqKey: words[4]}, nil
 }
 
-// ofRecall is the broker that a recall handle names.
+// ofRecall returns the broker named in a recall handle.
 func ofRecall(r *request) (Endpoint, string) {
 	text, _ := r.Fields.Get("recallHandle")
 	h, err := parseRecallHandle(text)
 	if err != nil {
-		return named(r) // the handler says what is wrong with it
+		return named(r) // the handler reports the error
 	}
 	return r.via(), h.broker
 }
 
-// delayedIn finds a topic, and the broker that is meant, with its store.
+// delayedIn resolves a topic, the target broker and its store.
 func (f *Front) delayedIn(via Endpoint, broker, topic string) (*rocketcore.Store, *image.Topic, *image.Shard, error) {
 	img := f.cluster.Image()
 	t, err := f.topic(img, topic)
@@ -135,7 +136,7 @@ func topicQueues(t *image.Topic, shard image.ShardID) []message.Queue {
 	return queues
 }
 
-// findDelayed looks for the delayed message that a handle names; nil if it does not wait.
+// findDelayed returns the delayed message that a handle identifies, or nil if it is not pending.
 func findDelayed(ctx context.Context, store *rocketcore.Store, queues []message.Queue, h recall) (*rocketcore.Delayed, error) {
 	mark := message.Mark(h.uniqKey)
 	o := rocketcore.DelayedOptions{From: h.due, Until: h.due, Queues: queues, Mark: &mark}
@@ -164,10 +165,10 @@ func findDelayed(ctx context.Context, store *rocketcore.Store, queues []message.
 	}
 }
 
-// positionMark begins the last word of a handle that names a message by its position, because it has no unique key.
+// positionMark prefixes the last field of a handle that identifies a message by position, because it has no unique key.
 const positionMark = "@"
 
-// position is that of the message, if the handle names it so.
+// position returns the message's position, if the handle contains one.
 func (h *recall) position() (message.Position, bool) {
 	text, ok := strings.CutPrefix(h.uniqKey, positionMark)
 	if !ok {
@@ -177,7 +178,7 @@ func (h *recall) position() (message.Position, bool) {
 	return p, err == nil
 }
 
-// isDelayed looks into a delayed batch for a message with this unique key.
+// isDelayed reports whether a delayed batch contains a message with the unique key.
 func isDelayed(store *rocketcore.Store, d *rocketcore.Delayed, uniqKey string) (bool, error) {
 	found, err := store.ReadDelayed(*d)
 	if err != nil {

@@ -5,11 +5,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// RecordFilter decides by an expression of SQL92 about records that are on their way to Kafka's consumers. They have the properties that RocketMQ's
-// consumers see.
+// RecordFilter applies an SQL92 expression to records delivered to Kafka consumers. It evaluates the same properties
+// that RocketMQ consumers see.
 type RecordFilter struct{ filter *filter.Filter }
 
-// ParseRecordFilter reads an expression. What is wrong with it, filter.ErrParse wraps.
+// ParseRecordFilter parses an expression. Errors wrap filter.ErrParse.
 func ParseRecordFilter(expression string) (*RecordFilter, error) {
 	f, err := filter.Parse(filter.TypeSQL92, expression)
 	if err != nil {
@@ -18,13 +18,13 @@ func ParseRecordFilter(expression string) (*RecordFilter, error) {
 	return &RecordFilter{f}, nil
 }
 
-// Wants reports whether a record matches; a are its RocketMQ attributes, nil if a Kafka client wrote it.
+// Wants reports whether a record matches. a holds its RocketMQ attributes, and is nil if a Kafka client wrote it.
 func (f *RecordFilter) Wants(r *message.Record, a *message.Attributes) bool {
 	m := message.FromRecord(*r, a)
 	return f.filter.Matches(propertiesOf(m.Properties))
 }
 
-// propertiesOf shows a message's properties to a filter. Of several of one name the last counts.
+// propertiesOf exposes a message's properties to a filter. For duplicate names the last value wins.
 type propertiesOf []message.Property
 
 // Property implements sql92.Properties.

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A record of either protocol has the properties that RocketMQ's consumers see.
+// For records of either protocol, the filter evaluates the properties that RocketMQ consumers see.
 func TestRecordFilter(t *testing.T) {
 	kafka := message.Record{Key: []byte("order-1"), Headers: []message.Header{{Key: "region", Value: []byte("us")}, {Key: "TAGS", Value: []byte("paid")}, {Key: "region", Value: []byte("eu")}}}
 	rocket, attributes, err := message.ToRecord(message.Message{Properties: []message.Property{{Name: "KEYS", Value: "a b"}, {Name: "euros", Value: "120"}}})

@@ -13,11 +13,12 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// Clients say who they are to the nodes that they know, which may be some of the cluster's. The coordinators of their groups gather that, and each
-// node follows the coordinators' lists. So every node has the whole list of a group's members and tells its own clients when it changes, and
-// reaches all clients: those that are connected elsewhere have sessions, too. While a group has no coordinator, what was known last holds.
+// Clients send heartbeats only to the nodes that they know, which may be a subset of the cluster. Group coordinators
+// collect these registrations, and every node follows the coordinators' lists. Every node therefore has each group's
+// full membership, notifies its own clients of changes, and can reach clients of other nodes through remote sessions.
+// While a group has no coordinator, its last known membership applies.
 
-// Serving lists the nodes that serve RocketMQ's clients, and live.
+// Serving lists the unfenced nodes that serve RocketMQ clients.
 func (f *Front) Serving() []image.NodeID {
 	var nodes []image.NodeID
 	for node := range f.cluster.Image().Nodes() {
@@ -28,7 +29,7 @@ func (f *Front) Serving() []image.NodeID {
 	return nodes
 }
 
-// look follows the coordinators of all shards.
+// refresh starts following the coordinators of all shards or, if there are legacy nodes, announces clients instead.
 func (n *peers) look() {
 	if n.findOld() {
 		n.stopFollowing()
@@ -56,7 +57,7 @@ func (n *peers) stopFollowing() {
 	clear(n.followed)
 }
 
-// follow takes over what a shard's coordinator knows of clients.
+// follow replicates the client list of a shard's coordinator.
 func (n *peers) follow(ctx context.Context, shard image.ShardID) {
 	c := n.front.clients
 	in := func(group string) bool { return n.front.lists.shardOf(group) == shard }
@@ -73,7 +74,7 @@ func (n *peers) follow(ctx context.Context, shard image.ShardID) {
 	})
 }
 
-// hear notes that all is known that a shard's coordinator knows.
+// markSynced records that the full client list of a shard's coordinator has been received.
 func (n *peers) hear(shard image.ShardID) {
 	heard := n.hearing(shard)
 	n.mu.Lock()
@@ -94,8 +95,9 @@ func (n *peers) hearing(shard image.ShardID) chan struct{} {
 	return n.heard[shard]
 }
 
-// heardOf returns what to wait for before this node can tell who belongs to a group; nil if it can. A node that has just started knows only those
-// that have come back to it, and members that hear of no others take their queues.
+// membersSynced returns a channel to wait on before this node can list a group's members, or nil if it already can. A
+// node that has just started knows only the members that have reconnected to it, and members that see no others would
+// take over their queues.
 func (f *Front) heardOf(group string) <-chan struct{} {
 	if f.peers == nil || f.HasOldPeers() {
 		return nil
@@ -109,7 +111,8 @@ func (f *Front) heardOf(group string) <-chan struct{} {
 	}
 }
 
-// membersWait bounds the wait for a coordinator; clients give up after three seconds. Then those count that are known.
+// membersWait limits the wait for a coordinator, after which the known members are used. Clients time out after three
+// seconds.
 const membersWait = 2 * time.Second
 
 func waitForMembers(ctx context.Context, heard <-chan struct{}) {
@@ -122,11 +125,11 @@ func waitForMembers(ctx context.Context, heard <-chan struct{}) {
 	}
 }
 
-// learn takes over what is known of a client's part in some groups.
+// learn applies a remote client's membership in the selected groups.
 func (n *peers) learn(of *group.Client, in func(group string) bool) {
 	f := n.front
 	if image.NodeID(of.Node) == f.cluster.NodeID() {
-		return // nobody knows it better
+		return // this node is authoritative for its own clients
 	}
 	if len(of.Details) == 0 {
 		f.tell(f.clients.lose(of.ClientKey, in))
@@ -134,7 +137,7 @@ func (n *peers) learn(of *group.Client, in func(group string) bool) {
 	}
 	var state clientState
 	if err := json.Unmarshal(of.Details, &state); err != nil || state.Beat == nil {
-		f.log.Warn("what another node says of a client is not understood", "node", of.Node, "err", err)
+		f.log.Warn("failed to decode client state from another node", "node", of.Node, "err", err)
 		return
 	}
 	f.tell(f.clients.learn(of.ClientKey, func() Session {
@@ -142,14 +145,14 @@ func (n *peers) learn(of *group.Client, in func(group string) bool) {
 	}, &state, in))
 }
 
-// learn makes a client of another node what it is there, in some groups. Session makes its session if there is none yet.
+// learn sets a remote client's membership in the selected groups. session creates its session if there is none yet.
 func (c *clients) learn(key group.ClientKey, session func() Session, state *clientState, in func(group string) bool) []changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	info := ClientInfo{ID: state.Beat.ClientID, Language: state.Language, Version: state.Version, Principal: state.Principal}
 	cl, before := c.elsewhere[key], (*client)(nil)
 	if cl != nil && cl.sessionOf.Remote() != state.Remote {
-		cl, before = nil, cl // its node has started anew, and given the number to another one
+		cl, before = nil, cl // its node has restarted and reused the session number
 	}
 	if cl == nil {
 		cl = c.hear(session(), info)
@@ -164,7 +167,7 @@ func (c *clients) learn(key group.ClientKey, session func() Session, state *clie
 	return told
 }
 
-// lose takes a client of another node out of some groups.
+// lose removes a remote client from the selected groups.
 func (c *clients) lose(key group.ClientKey, in func(group string) bool) []changed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +182,7 @@ func (c *clients) lose(key group.ClientKey, in func(group string) bool) []change
 	return told
 }
 
-// become makes a client's part in some groups what a heartbeat says. Called under mu.
+// setMembership sets a client's membership in the selected groups from a heartbeat. The caller must hold mu.
 func (c *clients) become(cl *client, beat *remoting.Heartbeat, in func(group string) bool) (told []changed) {
 	for _, p := range beat.Producers {
 		c.addProducer(cl, p.Group)
@@ -202,7 +205,7 @@ func (c *clients) become(cl *client, beat *remoting.Heartbeat, in func(group str
 	return told
 }
 
-// sessionElsewhere is the connection of a client to another node, if that has told of it.
+// remoteSessionOf returns the session of a client of another node, if that node has reported it.
 func (c *clients) sessionElsewhere(key group.ClientKey) (Session, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,7 +216,7 @@ func (c *clients) sessionElsewhere(key group.ClientKey) (Session, bool) {
 	return cl.sessionOf, true
 }
 
-// remote lists the clients of other nodes that take part in some groups.
+// remote lists the remote clients that are members of the selected groups.
 func (c *clients) remote(in func(group string) bool) (keys []group.ClientKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -234,8 +237,8 @@ func (c *clients) remote(in func(group string) bool) (keys []group.ClientKey) {
 	return keys
 }
 
-// repeats says that a member which is connected elsewhere brings no news: the same client is here, or elsewhere, by another
-// connection, and wants the same topics.
+// isRedundant reports whether a remote member duplicates another connection of the same client, local or remote, with
+// the same topics.
 func (m *member) repeats(members map[Session]*member) bool {
 	if !m.remote {
 		return false
@@ -251,8 +254,8 @@ func (m *member) repeats(members map[Session]*member) bool {
 
 func (cl *client) self() *client { return cl }
 
-// reached lists the members of a group, each client by the connection by which it is asked: one to this node if it has one. Two
-// that call themselves the same and came in by the same listener are two clients. The order is that of ids and addresses.
+// distinctMembers lists a group's members with one connection per client, preferring a local one. Two connections with
+// the same id on the same listener count as two clients. The result is sorted by id and address.
 func reached[M interface{ self() *client }](members map[Session]M) []M {
 	order := func(a, b M) int {
 		x, y := a.self(), b.self()
@@ -260,7 +263,7 @@ func reached[M interface{ self() *client }](members map[Session]M) []M {
 			cmp.Compare(x.sessionOf.ListenerName(), y.sessionOf.ListenerName()), x.sessionOf.Remote().Compare(y.sessionOf.Remote()))
 	}
 	var list []M
-	var first *client // of those with the same id
+	var first *client // first client with the current id
 	for _, m := range slices.SortedFunc(maps.Values(members), order) {
 		cl := m.self()
 		if first == nil || first.id != cl.id {

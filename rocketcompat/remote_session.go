@@ -8,11 +8,11 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// remoteSession is the connection that a client has to another node.
+// remoteSession is a client's connection to another node.
 type remoteSession struct {
 	peers    *peers
 	node     image.NodeID
-	number   int64 // by which that node knows it
+	number   int64 // session number on that node
 	remote   netip.AddrPort
 	entrance string
 }
@@ -20,10 +20,10 @@ type remoteSession struct {
 func (s *remoteSession) Remote() netip.AddrPort { return s.remote }
 func (s *remoteSession) ListenerName() string   { return s.entrance }
 
-// ConsumersChanged does nothing: the node to which the client is connected knows the group, too.
+// ConsumersChanged does nothing, because the client's own node notifies it.
 func (s *remoteSession) ConsumersChanged(string) {}
 
-// Push sends the client a one-way request. Whether it arrives is not known, as with any.
+// Push sends the client a one-way request. As with any one-way request, delivery is not confirmed.
 func (s *remoteSession) Push(request *remoting.Command) error {
 	select {
 	case s.peers.pushes <- struct{}{}:
@@ -44,12 +44,12 @@ func (s *remoteSession) Push(request *remoting.Command) error {
 	return nil
 }
 
-// Call asks the client and waits for its answer.
+// Call sends the client a request and waits for the response.
 func (s *remoteSession) Call(ctx context.Context, request *remoting.Command) (*remoting.Command, error) {
 	return s.peers.send(ctx, s.node, &peerMessage{About: aboutClient, Session: s.number, command: request})
 }
 
-// AskTransaction asks a producer, whose answer comes back by its own node.
+// CheckTransaction sends a transaction check to a producer, which responds through its own node.
 func (s *remoteSession) AskTransaction(q *Question) error {
 	front := s.peers.front
 	ask, err := front.question(q, front.StoreHost(front.Endpoint(s.entrance, netip.AddrPort{})))

@@ -10,36 +10,36 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Connection is that of a client, by the remoting protocol or by gRPC.
+// Connection is a client connection, over the remoting protocol or gRPC.
 type Connection interface {
 	// Remote is the client's address, and Local the one on which it reached this node.
 	Remote() netip.AddrPort
 	Local() netip.AddrPort
 	Listener() *wire.Listener
-	// Principal is who the client is, as "User:alice".
+	// Principal returns the client's principal, such as "User:alice".
 	Principal() string
-	// Draining closes when the listener is about to close.
+	// Draining returns a channel that is closed when the listener starts shutting down.
 	Draining() <-chan struct{}
-	// Push sends the client a one-way request; it does not wait.
+	// Push sends the client a one-way request. It does not block.
 	Push(request *remoting.Command) error
-	// Call sends the client a request and waits for its answer.
+	// Call sends the client a request and waits for the response.
 	Call(ctx context.Context, request *remoting.Command) (*remoting.Command, error)
 }
 
-// request is a remoting request with what handlers ask of it.
+// request is a remoting request with the context that handlers need.
 type request struct {
 	*remoting.Request
 	front     *Front
 	conn      Connection
-	principal string     // who the client is
-	forwarded *forwarded // not nil: another node, to which the client is connected, forwards its request, and conn is nil
+	principal string     // authenticated principal
+	forwarded *forwarded // set, and conn is nil, if another node forwarded the request
 }
 
 // Handle starts a request of the remoting protocol.
 func (f *Front) Handle(r *remoting.Request) remoting.Answer { return f.start(r, r.Conn) }
 
-// Start starts what a client asks for by gRPC, as the request of the remoting protocol that does the same. So there is one set of operations, and one way to
-// the node that leads what they are about.
+// Start starts a gRPC call that has been translated to the equivalent remoting request. Both protocols thus share one
+// set of operations and one forwarding path to leaders.
 func (f *Front) Start(c Connection, command *remoting.Command) remoting.Answer {
 	return f.start(&remoting.Request{Command: command}, c)
 }
@@ -60,7 +60,7 @@ func (f *Front) start(r *remoting.Request, c Connection) remoting.Answer {
 	return request.limited(entry)
 }
 
-// dispatch gives a request to its handler, or to the node that has to answer it.
+// dispatch passes a request to its handler, or forwards it to the leader of its target broker.
 func (r *request) dispatch(e entry) remoting.Answer {
 	if f := r.front; f.peers != nil && e.broker != nil {
 		if node, ok := f.LedElsewhere(e.broker(r)); ok {
@@ -70,10 +70,10 @@ func (r *request) dispatch(e entry) remoting.Answer {
 	return e.handle(r)
 }
 
-// Closed forgets a client whose connection by the remoting protocol is closed.
+// Closed removes the client of a closed remoting connection.
 func (f *Front) Closed(c *remoting.Conn) { f.Left(c) }
 
-// Left forgets a client that has left.
+// RemoveConnection removes the client of a closed connection.
 func (f *Front) Left(c Connection) {
 	if s, ok := f.sessions.LoadAndDelete(c); ok {
 		f.numbered.Delete(s.(*session).number)
@@ -81,22 +81,22 @@ func (f *Front) Left(c Connection) {
 	}
 }
 
-// session is a connection as the front sees it.
+// session implements Session for a local connection.
 type session struct {
 	conn   Connection
 	front  *Front
-	number int64 // by which other nodes know it
+	number int64 // identifies the session to other nodes
 
-	toldBothNames atomic.Bool // of the cluster; see routedAsTutorial
+	toldBothNames atomic.Bool // the client was sent both cluster names; see routeAsDefaultCluster
 }
 
 func (s *session) Remote() netip.AddrPort { return s.conn.Remote() }
 
-// ListenerName names the listener.
+// ListenerName returns the name of the connection's listener.
 func (s *session) ListenerName() string { return s.conn.Listener().Name() }
 
-// ConsumersChanged notifies the client. If that fails, the client is gone or about to be, and looks by itself every
-// twenty seconds.
+// ConsumersChanged notifies the client. Errors are ignored: the client has disconnected or is about to, and clients
+// also rebalance every twenty seconds.
 func (s *session) ConsumersChanged(group string) {
 	_ = s.conn.Push(remoting.NewRequest(remoting.NotifyConsumerIDsChanged).Field("consumerGroup", group))
 }
@@ -104,12 +104,12 @@ func (s *session) ConsumersChanged(group string) {
 // Push sends the client a one-way request.
 func (s *session) Push(request *remoting.Command) error { return s.conn.Push(request) }
 
-// Call asks the client and waits for its answer.
+// Call sends the client a request and waits for the response.
 func (s *session) Call(ctx context.Context, request *remoting.Command) (*remoting.Command, error) {
 	return s.conn.Call(ctx, request)
 }
 
-// session is the client's connection, to whichever node.
+// session returns the client's session, local or remote.
 func (r *request) session() Session {
 	if r.forwarded != nil {
 		return r.forwarded.session
@@ -139,7 +139,8 @@ func (r *request) via() Endpoint {
 	return via
 }
 
-// lastVIPVersion is that of the last Java client that by default connects two ports below the one that a route names: 4.5.0 (class MQVersion).
+// lastVIPVersion is the last Java client version, 4.5.0, that by default connects two ports below the port in a route
+// (class MQVersion).
 const lastVIPVersion = 313
 
 // client is the client's address.
@@ -150,16 +151,16 @@ func (r *request) client() netip.AddrPort {
 	return r.conn.Remote()
 }
 
-// ok is an empty answer of success.
+// ok returns an empty success response.
 func (r *request) ok() *remoting.Command { return r.Answer(remoting.Success, "") }
 
-// failure is the answer to an error.
+// failure returns the response for an error.
 func (r *request) failure(err error) *remoting.Command {
 	code, remark := Explain(err)
 	return r.Answer(code, remark)
 }
 
-// done is ok or failure.
+// done returns ok if err is nil, and failure otherwise.
 func (r *request) done(err error) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
@@ -167,7 +168,7 @@ func (r *request) done(err error) *remoting.Command {
 	return r.ok()
 }
 
-// body is success with a body, or failure.
+// body returns a success response with a body, or failure if err is not nil.
 func (r *request) body(body []byte, err error) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
@@ -181,12 +182,12 @@ func notSupported(r *remoting.Request) *remoting.Command {
 	return r.Answer(remoting.RequestCodeNotSupported, fmt.Sprintf("request code %d (%v) is not supported", r.Code, remoting.RequestCode(r.Code)))
 }
 
-// now answers a request that needs no waiting.
+// now adapts a handler that does not block.
 func now(f func(r *request) *remoting.Command) handler {
 	return func(r *request) remoting.Answer { return remoting.Reply(f(r)) }
 }
 
-// deferred answers a request that may wait for the log or for metadata.
+// deferred adapts a handler that may wait for the log or for metadata.
 func deferred(f func(ctx context.Context, r *request) *remoting.Command) handler {
 	return func(r *request) remoting.Answer {
 		return remoting.Deferred(func(ctx context.Context) *remoting.Command { return f(ctx, r) })

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Both listeners answer everything, and unknown requests end no connection.
+// Both listeners serve all requests, and an unknown request does not close the connection.
 func TestBothListenersAnswerAlike(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 3)
@@ -92,7 +92,7 @@ func heartbeatRequest(id, group, expression string) *remoting.Command {
 	return r
 }
 
-// Members of a group hear of each other at once: of who joins, who unregisters and whose connection breaks.
+// Group members are notified immediately when a member joins, unregisters or disconnects.
 func TestMembersHearOfEachOther(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -106,7 +106,7 @@ func TestMembersHearOfEachOther(t *testing.T) {
 		if remoting.RequestCode(told.Code) != remoting.NotifyConsumerIDsChanged || field(t, told, "consumerGroup") != "g" || !told.IsOneWay() {
 			t.Errorf("the server asks %+v", told)
 		}
-		if took := time.Since(since); took > time.Minute { // else they hear when their next heartbeats expire
+		if took := time.Since(since); took > time.Minute { // otherwise the notification came from heartbeat expiry
 			t.Errorf("members hear of each other after %v", took)
 		}
 	}
@@ -148,7 +148,7 @@ func TestMembersHearOfEachOther(t *testing.T) {
 	wantCode(t, first.call(remoting.NewRequest(remoting.GetConsumerConnectionList).Field("consumerGroup", "x")), remoting.ConsumerNotOnline)
 }
 
-// A pull may leave its subscription to the heartbeat.
+// A pull without a subscription uses the one from the heartbeat.
 func TestSubscriptionFromHeartbeat(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -161,11 +161,11 @@ func TestSubscriptionFromHeartbeat(t *testing.T) {
 	if list := messages(t, answer); len(list) != 1 || string(list[0].Body) != "y" {
 		t.Errorf("pulled %+v", list)
 	}
-	// The heartbeat that says what the newer version is does not come. The client is asked.
+	// The heartbeat with the newer version never arrives, so the broker queries the client.
 	c.awaitPush()
 	for _, test := range []struct {
-		version, says string
-		want          string // "" is a refusal
+		version, reported string
+		want              string // "" means a rejection
 	}{
 		{"8", `{"mqTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:{"cachedMsgCount":0}},` +
 			`"subscriptionSet":[{"expressionType":"TAG","subString":"a","subVersion":8,"topic":"T"}]}`, "x"},
@@ -178,9 +178,9 @@ func TestSubscriptionFromHeartbeat(t *testing.T) {
 		if remoting.RequestCode(asked.Code) != remoting.GetConsumerRunningInfo || field(t, asked, "consumerGroup") != "cg" || field(t, asked, "clientId") != "a@1" {
 			t.Fatalf("the client is asked %+v", asked)
 		}
-		says := asked.Answer(remoting.Success, "")
-		says.Body = []byte(test.says)
-		c.reply(says)
+		reported := asked.Answer(remoting.Success, "")
+		reported.Body = []byte(test.reported)
+		c.reply(reported)
 		answer = c.answer(pulling)
 		if test.want == "" {
 			wantCode(t, answer, remoting.SubscriptionNotLatest)
@@ -244,7 +244,7 @@ func TestOffsets(t *testing.T) {
 	expect("the last before the future", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).IntField("timestamp", future).Field("boundaryType", "upper")), 2)
 	expect("the last before all time", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).Field("timestamp", "0").Field("boundaryType", "UPPER")), 0)
 
-	// A group without progress reads a young queue from its start, unless it asks not to.
+	// A group without a committed offset starts at the beginning of a young queue, unless the request disables that.
 	expect("progress of a new group", offset(offsetRequest(remoting.QueryConsumerOffset, 1)), 0)
 	wantCode(t, c.call(offsetRequest(remoting.QueryConsumerOffset, 1).Field("setZeroIfNotFound", "false")), remoting.QueryNotFound)
 	wantCode(t, c.call(offsetRequest(remoting.QueryConsumerOffset, 9)), remoting.QueryNotFound)
@@ -262,7 +262,7 @@ func TestOffsets(t *testing.T) {
 	expect("progress that was set back", offset(offsetRequest(remoting.QueryConsumerOffset, 1)), 1)
 	wantCode(t, c.call(commit(-1)), remoting.InvalidParameter)
 
-	// What rides on a pull does not go back.
+	// An offset committed by a pull never moves backwards.
 	riding := func(value string) *remoting.Command {
 		return pullRequest("T", 1, 3, with("sysFlag", "5"), with("consumerGroup", "g"), with("commitOffset", value))
 	}
@@ -278,7 +278,7 @@ func TestOffsets(t *testing.T) {
 	expect("the end after a restart", offset(offsetRequest(remoting.GetMaxOffset, 1)), 3)
 }
 
-// Frames that can't be understood end their connection; the node serves the others.
+// A malformed frame closes its connection, and the node keeps serving the others.
 func TestRubbishFrames(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)

@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// sendReply serves SEND_REPLY_MESSAGE and SEND_REPLY_MESSAGE_V2 (class ReplyMessageProcessor): it answers when the client
-// that asked has taken the reply.
+// sendReply serves SEND_REPLY_MESSAGE and SEND_REPLY_MESSAGE_V2 (class ReplyMessageProcessor). It responds once the
+// requesting client has received the reply.
 func sendReply(ctx context.Context, r *request) *remoting.Command {
 	h, err := remoting.DecodeSend(r.Command)
 	if err != nil {
@@ -31,14 +31,15 @@ func sendReply(ctx context.Context, r *request) *remoting.Command {
 	return r.sent(sent)
 }
 
-// replyTo names the client that waits for a reply (class MessageConst).
+// replyTo is the property with the id of the client that waits for a reply (class MessageConst).
 const replyTo = "REPLY_TO_CLIENT"
 
-// hearAsker notes a client that asks a question and that nobody knows yet: the question says who waits for the reply. Java's clients tell a broker of
-// themselves every 30 s, and before a question only if its topic is new to them (DefaultMQProducerImpl.prepareSendRequest), so that upstream finds
-// nobody to give the reply to until then. A client that is known is known better by its heartbeats: it may send on somebody else's question.
+// registerRequester registers an unknown client from the REPLY_TO_CLIENT property of its request message. Java clients
+// send a heartbeat every 30 s, and before a request only if its topic is new to them
+// (DefaultMQProducerImpl.prepareSendRequest), so Apache RocketMQ cannot deliver the reply until then. For a known
+// client the heartbeat is authoritative, because it may be relaying another client's request.
 func (r *request) hearAsker(s *Send) {
-	if r.Conn == nil { // forwarded, or by gRPC: no reply can go back this way
+	if r.Conn == nil { // forwarded or gRPC: a reply cannot be sent on this path
 		return
 	}
 	if s.Batch || s.FromKafka || image.GroupTopic(s.Topic) || !strings.Contains(s.Items[0].Properties, replyTo) {
@@ -62,10 +63,11 @@ func (c *clients) hearAsker(s Session, info ClientInfo, group string) {
 	c.updated(cl)
 }
 
-// reply sends a reply to the producer that asked, and then stores it in the reply topic. The producer has it even if that fails.
+// reply delivers a reply to the requesting producer and then stores it in the reply topic. The delivery stands even if
+// storing fails.
 func (f *Front) reply(ctx context.Context, s *Send, h *remoting.SendHeader) (Sent, error) {
-	if !strings.HasSuffix(s.Topic, replySuffix) { // the cluster may have been renamed since the question was delivered
-		return Sent{}, refuse(remoting.InvalidParameter, "replies go to topic %q, not %q", f.replyTopic(), clip(s.Topic))
+	if !strings.HasSuffix(s.Topic, replySuffix) { // the cluster may have been renamed since the request was delivered
+		return Sent{}, refuse(remoting.InvalidParameter, "replies must be sent to topic %q, not %q", f.replyTopic(), clip(s.Topic))
 	}
 	if err := f.checkSize(s, &image.Topic{Name: s.Topic}); err != nil {
 		return Sent{}, err
@@ -77,18 +79,18 @@ func (f *Front) reply(ctx context.Context, s *Send, h *remoting.SendHeader) (Sen
 		}
 	}
 	if id == "" {
-		return Sent{}, refuse(remoting.SystemError, "the reply does not say whose question it answers (property %s)", replyTo)
+		return Sent{}, refuse(remoting.SystemError, "the reply does not name the requesting client (property %s)", replyTo)
 	}
 	client, ok := f.clients.producer(id)
 	if !ok {
-		return Sent{}, refuse(remoting.SystemError, "client %q, which the reply is for, is not connected", clip(id))
+		return Sent{}, refuse(remoting.SystemError, "cannot deliver the reply: client %q is not connected", clip(id))
 	}
 	if _, err := ask(ctx, &client, f.replyRequest(s, h)); err != nil {
 		return Sent{}, err
 	}
 	sent, err := f.storeReply(ctx, s)
 	if err != nil {
-		f.log.Warn("a reply was delivered but could not be stored", "client_id", id, "reason", err)
+		f.log.Warn("failed to store delivered reply", "client_id", id, "reason", err)
 		return Sent{MessageID: "0", QueueID: s.QueueID}, nil
 	}
 	return sent, nil
@@ -103,7 +105,8 @@ func (f *Front) storeReply(ctx context.Context, s *Send) (Sent, error) {
 	return f.appendAndWait(ctx, s)
 }
 
-// replyRequest is the reply as the client gets it (class ReplyMessageRequestHeader), its body as it came.
+// replyRequest builds the request that pushes a reply to the client (class ReplyMessageRequestHeader). The body is
+// unchanged.
 func (f *Front) replyRequest(s *Send, h *remoting.SendHeader) *remoting.Command {
 	now := f.now().UnixMilli()
 	var properties []byte
@@ -123,7 +126,7 @@ func (f *Front) replyRequest(s *Send, h *remoting.SendHeader) *remoting.Command 
 	return r
 }
 
-// traceTopic gets the traces of clients' messages.
+// traceTopic stores client message traces.
 const traceTopic = "RMQ_SYS_TRACE_TOPIC"
 
 // replySuffix follows the cluster's name in the name of the topic in which replies are stored (MixAll.getReplyTopic).
@@ -131,8 +134,8 @@ const replySuffix = "_REPLY_TOPIC"
 
 func (f *Front) replyTopic() string { return f.options().ClusterName + replySuffix }
 
-// onDemand says whether a topic is a system topic that is created when a client first asks for it, whether or not clients may
-// create topics.
+// onDemand reports whether a topic is a system topic that is created on first use, even if topic auto-creation is
+// disabled.
 func (f *Front) onDemand(name string) bool {
 	return name == traceTopic && f.options().TraceTopic || name == f.replyTopic()
 }

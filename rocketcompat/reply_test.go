@@ -8,12 +8,13 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// A reply goes to the producer that asked, as it came, whether or not clients may create topics, and is stored beside.
+// A reply is delivered unchanged to the requesting producer and is also stored, even if topic auto-creation is
+// disabled.
 func TestReply(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.AutoCreate = false })
 	asker, answerer := dial(t, n.broker(), remoting.EncodingBinary), dial(t, n.broker(), remoting.EncodingJSON)
 	wantCode(t, asker.call(heartbeatRequest("asker@1", "g", "*")), remoting.Success)
-	asker.awaitPush() // of itself
+	asker.awaitPush() // notification of its own join
 	const topic = "duolog_REPLY_TOPIC"
 	wantCode(t, answerer.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic)), remoting.Success)
 	reply := func(client string) *remoting.Command {
@@ -48,7 +49,7 @@ func TestReply(t *testing.T) {
 	if answer := answerer.answer(replying); remoting.ResponseCode(answer.Code) != remoting.SystemError || !strings.Contains(answer.Remark, "too late") {
 		t.Errorf("answer is %+v", answer)
 	}
-	for want, r := range map[string]*remoting.Command{"whose question": reply(""), "not connected": reply("nobody@1")} {
+	for want, r := range map[string]*remoting.Command{"does not name the requesting client": reply(""), "not connected": reply("nobody@1")} {
 		answer := answerer.call(r)
 		wantCode(t, answer, remoting.SystemError)
 		if !strings.Contains(answer.Remark, want) {
@@ -57,7 +58,7 @@ func TestReply(t *testing.T) {
 	}
 }
 
-// A question is enough for its client to be known. It does not take the place of what clients say of themselves.
+// A request message registers its client, but does not override a registration from a heartbeat.
 func TestAQuestionNamesItsClient(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -65,8 +66,8 @@ func TestAQuestionNamesItsClient(t *testing.T) {
 	question := "CORRELATION_ID\x01c1\x02REPLY_TO_CLIENT\x01asker@1\x02"
 	wantCode(t, asker.call(sendV2("T", 0, "What time is it?", question)), remoting.Success)
 	wantCode(t, answerer.call(heartbeatRequest("answerer@1", "g", "*")), remoting.Success)
-	answerer.awaitPush()                                                                       // of itself
-	wantCode(t, answerer.call(sendV2("T", 0, "What time is it?", question)), remoting.Success) // sends it on
+	answerer.awaitPush()                                                                       // notification of its own join
+	wantCode(t, answerer.call(sendV2("T", 0, "What time is it?", question)), remoting.Success) // relays the request
 	r := sendV2("duolog_REPLY_TOPIC", 0, "noon", question+"MSG_TYPE\x01reply\x02")
 	r.Code = int32(remoting.SendReplyMessageV2)
 	replying := answerer.start(r)
@@ -78,7 +79,7 @@ func TestAQuestionNamesItsClient(t *testing.T) {
 	wantCode(t, answerer.answer(replying), remoting.Success)
 }
 
-// The trace topic is there when a client looks for it.
+// The trace topic is created when a client requests its route.
 func TestTraceTopic(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.AutoCreate = false })
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -90,7 +91,7 @@ func TestTraceTopic(t *testing.T) {
 	wantCode(t, c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "RMQ_SYS_TRACE_TOPIC")), remoting.TopicNotExist)
 }
 
-// A subscription is judged before a client starts with it.
+// A subscription is validated before a client starts with it.
 func TestCheckClientConfig(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)

@@ -10,8 +10,9 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// setMode serves SET_MESSAGE_REQUEST_MODE: whether a group pulls a topic's messages, as groups do by default, or pops them. It holds for the whole
-// cluster, whichever broker is told. Consumers go by it that let the broker share out queues (clientRebalance=false).
+// setMode serves SET_MESSAGE_REQUEST_MODE: whether a group consumes a topic by pull (the default) or by POP. The mode
+// applies to the whole cluster, whichever broker receives the request. It affects consumers that use broker-side
+// assignment (clientRebalance=false).
 func setMode(ctx context.Context, r *request) *remoting.Command {
 	var asked remoting.RequestMode
 	if err := remoting.DecodeBody(r.Body, &asked); err != nil {
@@ -28,14 +29,14 @@ func (f *Front) setMode(ctx context.Context, m *remoting.RequestMode) error {
 	t, err := f.topic(img, m.Topic)
 	switch {
 	case strings.HasPrefix(m.Topic, image.RetryPrefix):
-		return refuse(remoting.NoPermission, "what a group failed with is always pulled")
+		return refuse(remoting.NoPermission, "retry topics are always consumed by pull")
 	case err != nil:
 		return err
 	case m.Mode != remoting.ModePull && m.Mode != remoting.ModePop:
 		return refuse(remoting.InvalidParameter, "mode %q is neither %s nor %s", clip(m.Mode), remoting.ModePull, remoting.ModePop)
 	}
 	value := groupConfigs(img, m.Group)[controller.PopTopics]
-	topics, _ := controller.ParsePopTopics(value) // it was checked when it was set
+	topics, _ := controller.ParsePopTopics(value) // validated when it was set
 	topics = slices.DeleteFunc(topics, func(p controller.PopTopic) bool { return p.Name == t.Name })
 	if m.Mode == remoting.ModePop {
 		topics = append(topics, controller.PopTopic{Name: t.Name, Share: max(m.ShareQueues, 0)})
@@ -60,7 +61,7 @@ func (f *Front) setMode(ctx context.Context, m *remoting.RequestMode) error {
 func allModes(r *request) *remoting.Command {
 	all := remoting.RequestModes{Modes: map[string]map[string]remoting.RequestMode{}}
 	for g := range r.front.cluster.Image().Groups() {
-		topics, _ := controller.ParsePopTopics(g.Configs[controller.PopTopics]) // it was checked when it was set
+		topics, _ := controller.ParsePopTopics(g.Configs[controller.PopTopics]) // validated when it was set
 		for _, t := range topics {
 			if all.Modes[t.Name] == nil {
 				all.Modes[t.Name] = map[string]remoting.RequestMode{}
@@ -71,8 +72,8 @@ func allModes(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(all), nil)
 }
 
-// queryAssignment serves QUERY_ASSIGNMENT (class QueryAssignmentProcessor): which queues are a member's, and whether it pulls or pops. Where that can't be
-// told there is no list, and the member keeps what it has.
+// queryAssignment serves QUERY_ASSIGNMENT (class QueryAssignmentProcessor): a member's queues and request mode. If the
+// assignment cannot be determined, the list is omitted and the member keeps its current one.
 func queryAssignment(r *request) remoting.Answer {
 	var q remoting.AssignmentQuery
 	err := remoting.DecodeBody(r.Body, &q)
@@ -94,7 +95,7 @@ func queryAssignment(r *request) remoting.Answer {
 	return remoting.Reply(answer())
 }
 
-// assign returns a member's share of a topic's queues; nil if it can't be told.
+// assign returns the queues of a topic that are assigned to a member, or nil if they cannot be determined.
 func (f *Front) assign(s Session, q *remoting.AssignmentQuery) []remoting.Assignment {
 	img := f.cluster.Image()
 	t, ok := f.resolve(img, q.Topic)
@@ -118,7 +119,7 @@ func (f *Front) assign(s Session, q *remoting.AssignmentQuery) []remoting.Assign
 		place := slices.Index(members, q.ClientID)
 		divide := strategies[q.Strategy]
 		switch {
-		case pops && p.Share <= 0: // also for a member that this node has not heard of yet
+		case pops && p.Share <= 0: // includes members that this node does not know yet
 			mode, share = remoting.ModePop, popShare(queues, 0, 0, 1, divide)
 		case place < 0 || divide == nil:
 			return nil
@@ -135,7 +136,8 @@ func (f *Front) assign(s Session, q *remoting.AssignmentQuery) []remoting.Assign
 	return out
 }
 
-// popShare returns the queues that a member pops: all of them, unless each member shares its own with a number of the next ones.
+// popShare returns the queues that a member pops: all queues or, with limited sharing, its own and those of the next
+// members.
 func popShare(
 	queues []remoting.MessageQueue, with, place, members int, divide func([]remoting.MessageQueue, int, int) []remoting.MessageQueue,
 ) (share []remoting.MessageQueue) {
@@ -156,7 +158,7 @@ func popShare(
 	return share
 }
 
-// strategies share queues out to members by the names of Java's classes; those are the two that upstream knows as well.
+// strategies are the two queue allocation strategies that Apache RocketMQ's broker supports, keyed by their Java names.
 var strategies = map[string]func(queues []remoting.MessageQueue, place, members int) []remoting.MessageQueue{
 	"AVG": func(queues []remoting.MessageQueue, place, members int) []remoting.MessageQueue { // AllocateMessageQueueAveragely
 		size, more := len(queues)/members, len(queues)%members

@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// resetOffset serves INVOKE_BROKER_TO_RESET_OFFSET (class AdminBrokerProcessor). It sets a group's offsets in a topic, whether or not the group has
-// members, tells those that it has, and answers with the new offsets.
+// resetOffset serves INVOKE_BROKER_TO_RESET_OFFSET (class AdminBrokerProcessor). It sets a group's offsets in a topic,
+// even if the group has no members, notifies the members, and responds with the new offsets.
 func resetOffset(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	reset := &offsetReset{
@@ -68,7 +68,7 @@ type offsetReset struct {
 	// queueID and offset name one queue and an offset in it; both negative: all queues of the broker.
 	queueID int32
 	offset  int64
-	// time is that of the first message to be consumed, in ms; negative: the end.
+	// time is the store time of the first message to consume, in ms; negative means the end of the queue.
 	time  int64
 	force bool
 }
@@ -81,7 +81,7 @@ func (r *offsetReset) target(store *rocketcore.Store, q message.Queue) (int64, e
 		return 0, err
 	case r.queueID >= 0 && r.offset >= 0:
 		if r.offset < int64(b.Start) || r.offset > int64(b.Stable)+1 {
-			return 0, refuse(remoting.SystemError, "offset %d is not within %d and %d of queue %d", r.offset, b.Start, b.Stable, r.queueID)
+			return 0, refuse(remoting.SystemError, "offset %d is outside the range %d to %d of queue %d", r.offset, b.Start, b.Stable, r.queueID)
 		}
 		return min(r.offset, int64(b.Stable)), nil
 	case r.time < 0:
@@ -103,14 +103,16 @@ func (f *Front) storeReset(ctx context.Context, group string, queues map[message
 }
 
 const (
-	// resetVersion is the first version of clients that understand this request (V3_0_7_SNAPSHOT).
+	// resetVersion is the first client version that supports this request (V3_0_7_SNAPSHOT).
 	resetVersion = 28
-	// resetByPull is the first version of Java clients that must not get this request (V5_2_0). They answer it by requests to the broker, made in the
-	// few threads that also take its answers: several resets at once block them for minutes. Apache's brokers of these versions send none.
+	// resetByPull is the first Java client version that must not receive this request (V5_2_0). These clients handle it
+	// by calling the broker on the same few threads that process responses, so several concurrent resets block them for
+	// minutes. Apache RocketMQ brokers of these versions do not send it.
 	resetByPull = 453
 )
 
-// tellReset sends a group's members the new offsets (code 220). Those that get no such request learn it from their next pull.
+// notifyReset sends a group's members the new offsets (code 220). Members that are skipped learn of the reset from
+// their next pull.
 func (f *Front) tellReset(r *offsetReset, table map[remoting.MessageQueue]int64) {
 	body := remoting.AppendQueueOffsets(nil, table)
 	for _, m := range f.clients.memberSessions(r.group) {
@@ -127,19 +129,20 @@ func (f *Front) tellReset(r *offsetReset, table map[remoting.MessageQueue]int64)
 	}
 }
 
-// OffsetReset answers a pull from where a group was before its progress was reset: it is to go on from elsewhere.
+// OffsetReset is the status of a pull from an offset that predates a reset. The client must continue from the returned
+// offset.
 const OffsetReset PullStatus = "OFFSET_RESET" // 21
 
-// resets remembers to which offsets groups were reset, until a member pulls from there. What members commit meanwhile is from before the reset
-// and is ignored (ConsumerOffsetManager.assignResetOffset). It is lost with the process: the offset itself is stored, and a new member begins
-// with it.
+// resets tracks pending offset resets until a member pulls from the new offset. Commits until then predate the reset
+// and are ignored (ConsumerOffsetManager.assignResetOffset). This state is in memory only: the offset itself is stored,
+// and a new member starts from it.
 type resets struct {
-	some atomic.Bool // there may be any; looked at without mu
+	some atomic.Bool // true if targets may be non-empty; read without mu
 
 	mu      sync.Mutex
 	targets map[resetKey]resetTarget
 
-	changed notify.Broadcast // held pulls look whether the reset is theirs
+	changed notify.Broadcast // wakes held pulls to check for a reset
 }
 
 type resetKey struct {
@@ -153,9 +156,9 @@ type resetTarget struct {
 }
 
 const (
-	// maxResets bounds the queues with a pending reset. Further ones are reset without being remembered.
+	// maxResets limits the queues with a pending reset. Further queues are reset without being tracked.
 	maxResets = 100_000
-	// resetMemory is how long a member may take to pull from its new place.
+	// resetMemory is how long a reset stays pending without a pull from the new offset.
 	resetMemory = 10 * time.Minute
 )
 
@@ -188,7 +191,7 @@ func (r *resets) pending(k resetKey, at int64) (int64, bool) {
 	return target.offset, ok
 }
 
-// voids says whether a commit is from before a reset.
+// voids reports whether a commit predates a pending reset.
 func (r *resets) voids(k resetKey, offset int64) bool {
 	if !r.some.Load() {
 		return false
@@ -199,7 +202,7 @@ func (r *resets) voids(k resetKey, offset int64) bool {
 	return ok && target.offset != offset
 }
 
-// expire forgets resets that no member has picked up.
+// expire drops resets that no member has picked up in time.
 func (r *resets) expire(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -29,35 +29,36 @@ const (
 	propertyDeadMessageID   = "DLQ_ORIGIN_MESSAGE_ID"
 )
 
-// clientRetryMax is what clients send as their limit of retries when nobody has set one.
+// clientRetryMax is the retry limit that clients send by default.
 const clientRetryMax = 16
 
-// firstRetryLevel is the delay level of a message's first retry; that of the next is one higher.
+// firstRetryLevel is the delay level of a message's first retry. Each further retry uses the next level.
 const firstRetryLevel = 3
 
-// failure is a message that a group has failed to consume, on its way to the group's retry topic or its dead letters.
+// failure is a message that a group failed to consume, to be stored in the group's retry or dead-letter topic.
 type failure struct {
 	group    string
 	via      Endpoint
 	shard    *image.Shard
 	settings controller.GroupSettings
-	message  message.Message // as it is to be stored
+	message  message.Message // the copy to store
 	origin   origin
-	// level is what the client asks for: a delay level, 0 for the server's choice, noDelay, or any other negative number for the dead
-	// letters.
+	// level is the client's requested delay level: 0 lets the server choose, noDelay delivers immediately, and any
+	// other negative value dead-letters the message.
 	level int32
-	// limit is the client's limit of retries; negative: it has none.
+	// limit is the client's retry limit, or negative if it has none.
 	limit int32
-	dead  bool // it goes to the dead letters
-	// fromKafka says that a Kafka client wrote the message. Its headers are data, even if RocketMQ has a meaning for their names.
+	dead  bool // store it as a dead letter
+	// fromKafka is set if a Kafka client wrote the message. Its headers are plain data, even if their names have a
+	// meaning in RocketMQ.
 	fromKafka bool
 }
 
-// noDelay is the level of a copy that is delivered at once.
+// noDelay is the level of a copy that is delivered immediately.
 const noDelay = math.MinInt32
 
-// origin identifies a message through all its retries: by its UNIQ_KEY or, since Kafka's producers make none, by the position of the first
-// copy. Position, queue and offset are those of the copy that has failed now, if they are known.
+// origin identifies a message across its retries: by its UNIQ_KEY or, for Kafka records, which have none, by the
+// position of the original. position, queue and offset locate the copy that just failed, if known.
 type origin struct {
 	id       string
 	known    bool
@@ -66,11 +67,11 @@ type origin struct {
 	offset   message.Offset
 }
 
-// failures is how often the message has failed, this time included.
+// failures returns how often the message has failed, including this time.
 func (f *failure) failures() int32 { return f.message.ReconsumeTimes }
 
-// retryLimit is how many retries a message gets. The client's limit takes precedence, as upstream (SendMessageProcessor), unless it is only the
-// client's default and the group has a limit that was set.
+// retryLimit returns the maximum number of retries for a message. As in Apache RocketMQ (SendMessageProcessor), the
+// client's limit takes precedence, unless it is the client default and the group has an explicit limit.
 func (f *failure) retryLimit(img *image.Image) int32 {
 	_, set := controller.ConfigOn(groupConfigs(img, f.group), controller.RetryMax, f.shard.Name)
 	if f.limit < 0 || set && f.limit == clientRetryMax {
@@ -79,8 +80,9 @@ func (f *failure) retryLimit(img *image.Image) int32 {
 	return f.limit
 }
 
-// wait returns how long the message waits until it is delivered again, and its delay level: what the client asks for, else what the group's retry
-// policy says, else the level that belongs to the number of failures. Clients that send the copy themselves always name that last level.
+// wait returns the retry delay and its delay level. The client's requested level takes precedence, then the group's
+// retry policy, then the default level for the failure count. Clients that send the copy themselves always request that
+// default level.
 func (f *Front) wait(c *failure) (time.Duration, int) {
 	before := c.failures() - 1
 	next, levels := firstRetryLevel+before, f.options().DelayLevels
@@ -94,14 +96,14 @@ func (f *Front) wait(c *failure) (time.Duration, int) {
 	return wait, min(max(level, 1), len(levels))
 }
 
-// scheduleRetry returns when the copy is to be delivered, 0 if at once, and sets the properties that its consumers look for, as upstream does
-// (AbstractSendMessageProcessor, ScheduleMessageService).
+// scheduleRetry returns the copy's delivery time, or 0 for immediate delivery, and sets the same properties as Apache
+// RocketMQ (AbstractSendMessageProcessor, ScheduleMessageService).
 func (f *Front) scheduleRetry(c *failure, queueID int32, now int64) int64 {
 	if c.dead {
 		return 0
 	}
 	c.message.Properties = without(slices.Clone(c.message.Properties), func(name string) bool {
-		return message.Delays(name) && !c.isData(name) // they have had their effect
+		return message.Delays(name) && !c.isData(name) // already applied to the original
 	})
 	if c.level == noDelay {
 		return 0
@@ -113,9 +115,9 @@ func (f *Front) scheduleRetry(c *failure, queueID int32, now int64) int64 {
 	return now + wait.Milliseconds()
 }
 
-// storeFailure stores the copy in the retry topic, to be delivered after its wait, or in the group's dead-letter topic. It stores one copy for each
-// failure, however often the failure is reported: two members that got the message one after the other may both report it, and a client that
-// got no answer reports it again.
+// storeFailure stores the copy in the retry topic, with its delay, or in the group's dead-letter topic. It is
+// idempotent per failure: two members that received the message in turn may both report it, and a client that got no
+// response reports it again.
 func (f *Front) storeFailure(ctx context.Context, c *failure) (stored rocketcore.Appended, queueID int32, err error) {
 	topic, err := f.failureTopic(ctx, c)
 	if err != nil {
@@ -136,7 +138,7 @@ func (f *Front) storeFailure(ctx context.Context, c *failure) (stored rocketcore
 	return stored, queueID, err
 }
 
-// failureAppend is the copy as it is to be stored in a queue.
+// failureAppend builds the append that stores the copy in a queue.
 func (f *Front) failureAppend(topic *image.Topic, c *failure, at place, queueID int32) (rocketcore.Append, error) {
 	due := f.scheduleRetry(c, queueID, at.store.Now())
 	record, attributes, err := message.ToRecord(c.message)
@@ -147,11 +149,11 @@ func (f *Front) failureAppend(topic *image.Topic, c *failure, at place, queueID 
 	}, err
 }
 
-// appendOnce stores a copy unless it is stored already. A message that a producer sent and stored twice also fails twice. Such copies differ only
-// in their positions, so the key of the second one contains its position.
+// appendOnce stores a copy unless it is already stored. A message that a producer stored twice also fails twice. Such
+// duplicates differ only in position, so the idempotency key of the second includes its position.
 func appendOnce(ctx context.Context, store *rocketcore.Store, a rocketcore.Append, c *failure) (rocketcore.Appended, error) {
 	if c.origin.id == "" {
-		return store.Append(a).Wait(ctx) // its sender did not say of which message it is a copy
+		return store.Append(a).Wait(ctx) // the sender did not identify the original message
 	}
 	key := failureKey(c, 0)
 	a.Once = &rocketcore.Once{Key: key, Note: c.origin.note()}
@@ -205,8 +207,8 @@ func (f *Front) failureQueue(t *image.Topic, c *failure) (place, int32, error) {
 	return at, queueID, err
 }
 
-// ensureGroupTopic creates a topic of a group with so many queues per broker, or adds the missing ones. A failed message is stored on the broker on
-// which it failed, so the topic also comes back on a broker on which tools have deleted it.
+// ensureGroupTopic creates a group's topic with the given number of queues per broker, or adds missing queues. A failed
+// message is stored on the broker where it failed, so the topic is also recreated on a broker where tools deleted it.
 func (f *Front) ensureGroupTopic(ctx context.Context, name string, queues int32) (*image.Topic, error) {
 	img := f.cluster.Image()
 	queues = max(queues, 1)
@@ -227,12 +229,12 @@ func (f *Front) ensureGroupTopic(ctx context.Context, name string, queues int32)
 	}
 	t, ok = f.cluster.Image().Topic(name)
 	if !ok {
-		return nil, refuse(remoting.TopicNotExist, "topic %q was deleted at this moment", name)
+		return nil, refuse(remoting.TopicNotExist, "topic %q was deleted concurrently", name)
 	}
 	return t, nil
 }
 
-// markOrigin records in a dead letter where it comes from, for those who send it there again.
+// markOrigin records the original topic and message id in a dead letter, so that it can be resent.
 func (c *failure) markOrigin() {
 	if !c.dead {
 		return
@@ -244,7 +246,8 @@ func (c *failure) markOrigin() {
 	}
 }
 
-// isData says whether a property is a header that a Kafka client wrote. The broker appends its own properties behind those.
+// isData reports whether a property is a header written by a Kafka client. The broker appends its own properties after
+// those headers.
 func (c *failure) isData(name string) bool {
 	named := func(name string) int {
 		return slices.IndexFunc(c.message.Properties, func(p message.Property) bool { return p.Name == name })
@@ -253,21 +256,22 @@ func (c *failure) isData(name string) bool {
 	return c.fromKafka && at >= 0 && (noted < 0 || at < noted)
 }
 
-// note sets a property for the copy's consumers, unless it would replace data.
+// note sets a property on the copy, unless that would overwrite a Kafka header.
 func (c *failure) note(name, value string) {
 	if !c.isData(name) {
 		setProperty(&c.message, name, value)
 	}
 }
 
-// addProperty sets a property unless it is there.
+// addProperty sets a property unless it is already set.
 func addProperty(m *message.Message, name, value string) {
 	if _, ok := m.Property(name); !ok {
 		m.Properties = append(m.Properties, message.Property{Name: name, Value: value})
 	}
 }
 
-// originOf identifies a message by its UNIQ_KEY or, if it has none, by the message id of the first copy. Own is the message id of this copy.
+// originOf identifies a message by its UNIQ_KEY or, if it has none, by the message id of the original. own is the
+// message id of this copy.
 func originOf(m *message.Message, own string) string {
 	if id := m.UniqKey(); id != "" {
 		return "u" + id
@@ -277,16 +281,17 @@ func originOf(m *message.Message, own string) string {
 		first = own
 	}
 	if _, position, err := remoting.ParseOffsetMessageID(first); err == nil {
-		return "p" + strconv.FormatInt(position, 10) // whatever the address by which a client knows the broker
+		return "p" + strconv.FormatInt(position, 10) // independent of the broker address in the id
 	}
 	return "o" + first
 }
 
-// failureRecords is the prefix of the keys of the records that remember copies; the group's name, a slash and a hash follow.
+// failureRecords is the key prefix of the records that deduplicate copies. It is followed by the group name, a slash
+// and a hash.
 const failureRecords = "rocketmq.failed/"
 
-// failureKey is the key of the record that a message has failed so many times in a group. Position distinguishes copies that are otherwise the
-// same; else it is 0.
+// failureKey returns the key of the record of a message's nth failure in a group. position distinguishes otherwise
+// identical copies, and is normally 0.
 func failureKey(c *failure, position message.Position) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d/%d/%s", c.failures(), position, c.origin.id)
@@ -295,8 +300,8 @@ func failureKey(c *failure, position message.Position) string {
 
 const noteBytes = 8 + 16 + 4 + 8
 
-// note encodes what is remembered of a copy: position, topic id, queue number and offset of the message that failed; nothing
-// if they are not known.
+// note encodes the payload of a failure record: the position, topic id, queue number and offset of the failed message.
+// It returns nil if they are unknown.
 func (o *origin) note() []byte {
 	if !o.known {
 		return nil
@@ -308,7 +313,7 @@ func (o *origin) note() []byte {
 	return le.AppendUint64(b, uint64(o.offset))
 }
 
-// readFailure reads the note of a record.
+// readFailure decodes the payload of a failure record.
 func readFailure(record []byte) (origin, bool) {
 	_, b, err := rocketcore.ReadOnce(record)
 	if err != nil || len(b) != 0 && len(b) != noteBytes {
@@ -325,10 +330,10 @@ func readFailure(record []byte) (origin, bool) {
 	return o, true
 }
 
-// notSent explains the failure of a send-back whose position has no message.
+// notSent converts a not-found error of a send-back into a rejection.
 func notSent(position int64, err error) error {
 	if errors.Is(err, rocketcore.ErrNotFound) {
-		return refuse(remoting.SystemError, "there is no message at position %d to send back: it was deleted, or is not of this broker", position)
+		return refuse(remoting.SystemError, "there is no message at position %d to send back: it was deleted or belongs to another broker", position)
 	}
 	return err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// storeFailedCopy stores a copy of a failed message that a consumer has made itself: because it got no answer to a send-back, or because it consumes
-// in order and gives the message up (SendMessageProcessor.handleRetryAndDLQ).
+// storeFailedCopy stores a copy of a failed message that the consumer built itself, either because its send-back got no
+// response or because it is an orderly consumer giving up on the message (SendMessageProcessor.handleRetryAndDLQ).
 func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sent, error) {
 	if err := checkGroup(group); err != nil {
 		return Sent{}, err
@@ -34,12 +34,12 @@ func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sen
 	if err := f.copied(s, c, host); err != nil {
 		return Sent{}, err
 	}
-	// A consumer of an orderly group has already tried again in place: there is no further retry.
+	// An orderly consumer has already retried locally, so there is no further retry.
 	orderly, err := f.locks.busy(ctx, shard.ID, store, group)
 	if err != nil {
 		return Sent{}, err
 	}
-	// A message without an origin is no consumer's copy: an operator sends a dead letter once more.
+	// A message without an origin is not a consumer's copy, but a dead letter that an operator resends.
 	c.dead = orderly && c.origin.id != "" || c.failures() > c.retryLimit(img)
 	c.markOrigin()
 	if err := f.redirectResent(ctx, img, c); err != nil {
@@ -55,8 +55,8 @@ func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sen
 	}, nil
 }
 
-// copied makes the message that is to be stored of what the client sent. It gets no new UNIQ_KEY: the original's, or its absence, tells whether the
-// copy is stored already.
+// buildCopy builds the message to store from the client's send. It assigns no new UNIQ_KEY, because deduplication
+// relies on the original's key or its absence.
 func (f *Front) copied(s *Send, c *failure, host netip.AddrPort) error {
 	if err := f.checkSize(s, &image.Topic{Name: s.Topic}); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (f *Front) copied(s *Send, c *failure, host netip.AddrPort) error {
 				c.level = noDelay
 			}
 		}
-		// The copy keeps what the delivered message said of its delay.
+		// The copy keeps the delay properties of the delivered message.
 		if name == propertyRealTopic || name == propertyRealQueue || !forged(name) && name != "TRAN_MSG" {
 			m.Properties = append(m.Properties, message.Property{Name: name, Value: value})
 			size += remoting.PropertySize(name, value)

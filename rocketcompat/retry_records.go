@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// forgetCommand bounds the records that one command deletes.
+	// forgetCommand limits the records deleted by one command.
 	forgetCommand = 500
-	// oldestFailure is the age at which a record is deleted although its group has not consumed past the message: nobody consumes there.
+	// oldestFailure is the age at which a record is deleted even if its group has not consumed past the message,
+	// because the group is inactive.
 	oldestFailure = 24 * time.Hour
-	// unplacedFactor is how many times longer a record is kept if the offset of the failed message is not known.
+	// unknownOffsetFactor multiplies the retention of a record if the offset of the failed message is unknown.
 	unplacedFactor = 10
 )
 
-// forgetFailures deletes the records of copies that nobody will report again: their groups have consumed past the messages that failed.
+// forgetFailures deletes the records of failures that cannot be reported again, because their groups have consumed past
+// the failed messages.
 func (f *Front) forgetFailures(ctx context.Context) {
 	img := f.cluster.Image()
 	for s := range img.Shards() {
@@ -27,7 +29,7 @@ func (f *Front) forgetFailures(ctx context.Context) {
 			continue
 		}
 		if err := f.forgetFailuresOf(ctx, store); err != nil && ctx.Err() == nil {
-			f.log.Warn("old failures to consume could not be forgotten; it is tried again", "broker", s.Name, "reason", err)
+			f.log.Warn("failed to delete expired retry records; retrying", "broker", s.Name, "reason", err)
 		}
 	}
 }
@@ -67,7 +69,7 @@ func cutLastSlash(s string) (before, after string, found bool) {
 	return s[:i], s[i+1:], true
 }
 
-// failureIsOver says whether a failure's record may be deleted.
+// failureExpired reports whether a failure's record can be deleted.
 func (f *Front) failureIsOver(group string, record []byte, now int64) bool {
 	at, _, err := rocketcore.ReadOnce(record)
 	failed, ok := readFailure(record)

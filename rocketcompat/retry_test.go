@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// openRetryNode is a node whose delay levels are so many ms.
+// openRetryNode opens a node whose delay levels are milliseconds long.
 func openRetryNode(t testing.TB, fs vfs.FS) *testNode {
 	return openNode(t, fs, func(o *Options) {
 		for i := range o.DelayLevels {
@@ -35,7 +35,7 @@ func sendBackRequest(group string, position int64, level int, changes ...remotin
 	return r
 }
 
-// pullAll waits for so many messages in a queue, and returns all that are there.
+// pullAll waits until a queue has the given number of messages and returns all of them.
 func pullAll(t testing.TB, c *testClient, topic string, want int) []remoting.Message {
 	t.Helper()
 	var list []remoting.Message
@@ -47,7 +47,7 @@ func pullAll(t testing.TB, c *testClient, topic string, want int) []remoting.Mes
 	return list
 }
 
-// count is how many messages a queue has.
+// count returns the number of messages in a queue.
 func count(t testing.TB, c *testClient, topic string) int64 {
 	t.Helper()
 	answer := c.call(remoting.NewRequest(remoting.GetMaxOffset).Field("topic", topic).Field("queueId", "0"))
@@ -55,8 +55,7 @@ func count(t testing.TB, c *testClient, topic string) int64 {
 	return number(t, answer, "offset")
 }
 
-// A message that is sent back comes again with all that was in it, each time with one failure more, and ends with the dead
-// letters.
+// A sent-back message is redelivered intact, each time with a higher retry count, and is finally dead-lettered.
 func TestSendBack(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	n.topic("T", 1)
@@ -96,7 +95,7 @@ func TestSendBack(t *testing.T) {
 	}
 }
 
-// Where a message goes that fails, by what the client says and what is set on the group.
+// The destination of a failed message depends on the client's request and the group's settings.
 func TestSendBackDecides(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	n.topic("T", 1)
@@ -104,7 +103,7 @@ func TestSendBackDecides(t *testing.T) {
 	const dead, retry, dropped = "%DLQ%", "%RETRY%", ""
 	tests := []struct {
 		what   string
-		group  string // what is set on it, beside its name
+		group  string // the group's settings other than its name
 		level  int
 		header string // maxReconsumeTimes
 		goes   string
@@ -145,7 +144,7 @@ func TestSendBackDecides(t *testing.T) {
 	for _, refused := range []struct {
 		request *remoting.Command
 		code    remoting.ResponseCode
-		says    string
+		remark  string
 	}{
 		{sendBackRequest("g", 1<<40, 0), remoting.SystemError, "no message at position"},
 		{sendBackRequest("g", -5, 0), remoting.SystemError, "no message at position"},
@@ -154,14 +153,13 @@ func TestSendBackDecides(t *testing.T) {
 	} {
 		answer := c.call(refused.request)
 		wantCode(t, answer, refused.code)
-		if !strings.Contains(answer.Remark, refused.says) {
-			t.Errorf("remark is %q, want %q in it", answer.Remark, refused.says)
+		if !strings.Contains(answer.Remark, refused.remark) {
+			t.Errorf("remark is %q, want %q in it", answer.Remark, refused.remark)
 		}
 	}
 }
 
-// What a Kafka producer wrote is sent back as it was, and a Kafka consumer of the retry topic finds its key, headers and
-// null in it.
+// A sent-back Kafka record is unchanged: a Kafka consumer of the retry topic sees its key, headers and null value.
 func TestSendBackOfKafkaRecords(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	n.topic("T", 1)
@@ -190,7 +188,7 @@ func TestSendBackOfKafkaRecords(t *testing.T) {
 	if string(r.Key) != "\xff\x00" || r.Value != nil || len(r.Headers) < 2 || string(r.Headers[0].Value) != "\x01\x02" || string(r.Headers[1].Value) != "forged" {
 		t.Errorf("record is %+v", r)
 	}
-	// A second failure of the copy is another one, and so is the failure of the record beside it.
+	// A failure of the copy is a separate failure, as is that of the neighboring record.
 	wantCode(t, c.call(sendBackRequest("g", m.PhysicalOffset, 0)), remoting.Success)
 	wantCode(t, c.call(sendBackRequest("g", int64(at.Position), 0)), remoting.Success)
 	wantCode(t, c.call(sendBackRequest("g", int64(at.Position)+1, 0)), remoting.Success)
@@ -200,7 +198,8 @@ func TestSendBackOfKafkaRecords(t *testing.T) {
 	}
 }
 
-// Headers of a Kafka record are its application's, whatever RocketMQ makes of their names: the group's retries have them as they came.
+// The headers of a Kafka record are application data, even if their names have a meaning in RocketMQ. Retries keep them
+// unchanged.
 func TestRetriesKeepHeaders(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	n.topic("T", 1)
@@ -222,7 +221,7 @@ func TestRetriesKeepHeaders(t *testing.T) {
 	}
 }
 
-// A message comes again under the name by which its consumer knows the topic, which may be one that only Kafka allows.
+// A retry carries the consumer's name for the topic, which may be valid only in Kafka.
 func TestSendBackUnderTheConsumersName(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	_, err := controller.EnsureTopic(context.Background(), n, controller.NewTopic{Name: "a.b", Queues: 1, Replicas: -1}, image.ByKafka)
@@ -249,7 +248,7 @@ func TestSendBackUnderTheConsumersName(t *testing.T) {
 	}
 }
 
-// resendRequest is a copy that a client sends to its retry topic by itself.
+// resendRequest builds a copy that a client sends to its retry topic itself.
 func resendRequest(group string, reconsume, level int, origin, unique string) *remoting.Command {
 	properties := "RETRY_TOPIC\x01T\x02ORIGIN_MESSAGE_ID\x01" + origin + "\x02DELAY\x01" + strconv.Itoa(level) + "\x02"
 	if unique != "" {
@@ -259,7 +258,8 @@ func resendRequest(group string, reconsume, level int, origin, unique string) *r
 	return r.Field("j", strconv.Itoa(reconsume)).Field("l", "16")
 }
 
-// One failure makes one copy, whoever tells it, how often, and by which of the two ways; also after a restart.
+// One failure produces one copy, regardless of which client reports it, how often, and by which of the two requests,
+// even across a restart.
 func TestOneFailureOneCopy(t *testing.T) {
 	disk := vfs.NewMemory()
 	n := openRetryNode(t, disk)
@@ -285,10 +285,10 @@ func TestOneFailureOneCopy(t *testing.T) {
 	wantCode(t, c.call(resendRequest("g", 2, 4, "U", "U")), remoting.Success)
 	pullAll(t, c, "%RETRY%g", 2)
 
-	// A message without an id of its own is known by its place, whatever the address in it.
+	// A message without a unique id is identified by its position, regardless of the address in its message id.
 	sent = c.call(sendV2("T", 0, "again", "UNIQ_KEY\x01U\x02"))
 	_, second, _ := remoting.ParseOffsetMessageID(field(t, sent, "msgId"))
-	wantCode(t, c.call(sendBackRequest("g", second, 0)), remoting.Success) // sent twice, it fails twice
+	wantCode(t, c.call(sendBackRequest("g", second, 0)), remoting.Success) // stored twice, so it fails twice
 	pullAll(t, c, "%RETRY%g", 3)
 	at, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0), Batch: message.Build([]message.Record{{Value: []byte("k")}}, message.BuildOptions{})}).
 		Wait(context.Background())
@@ -302,7 +302,7 @@ func TestOneFailureOneCopy(t *testing.T) {
 	}
 }
 
-// A copy that a client sends goes where a send-back would: to the dead letters after the last retry, or if the group
+// A copy that a client sends is routed like a send-back: it is dead-lettered after the last retry, or if the group
 // consumes orderly.
 func TestResend(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
@@ -324,7 +324,7 @@ func TestResend(t *testing.T) {
 	wantCode(t, c.call(lockRequest(remoting.LockBatchMQ, "a@1", "g", 0)), remoting.Success)
 	wantCode(t, c.call(resendRequest("g", 1, 3, "C", "C")), remoting.Success)
 	pullAll(t, c, "%DLQ%g", 2)
-	for range 2 { // whoever just sends a message there gets what he sends
+	for range 2 { // a plain send to the retry topic is not deduplicated
 		wantCode(t, c.call(sendV2("%RETRY%h", 0, "plain", "")), remoting.Success)
 	}
 	pullAll(t, c, "%RETRY%h", 2)
@@ -333,21 +333,21 @@ func TestResend(t *testing.T) {
 	if got := count(t, c, "%RETRY%g"); got != 1 {
 		t.Errorf("%d retries", got)
 	}
-	wantCode(t, c.call(sendV2("%RETRY%g", 0, "a dead letter, once more", "")), remoting.Success) // the orderly group gets it, too
+	wantCode(t, c.call(sendV2("%RETRY%g", 0, "a dead letter, once more", "")), remoting.Success) // also delivered to an orderly group
 	pullAll(t, c, "%RETRY%g", 2)
 }
 
-// failingConsumer fails to consume everything of its queues, and notes its progress now and then.
+// failingConsumer fails every message of its queues and commits its offsets occasionally.
 type failingConsumer struct {
 	t       testing.TB
 	n       *testNode
 	c       *testClient
 	random  *rand.Rand
-	at, old map[string]int64 // next offset by topic and queue, and what is committed of it
+	at, old map[string]int64 // next offset and committed offset, by topic and queue
 }
 
-// run consumes until nothing is left. It crashes at random: progress that is not committed is lost, and its last
-// request may have been heard, or was told twice.
+// run consumes until the queue is empty. It crashes at random: uncommitted progress is lost, and its last request may
+// have been processed or sent twice.
 func (f *failingConsumer) run(topic string, queue int) (seen int) {
 	key := fmt.Sprint(topic, "/", queue)
 	for {
@@ -360,14 +360,14 @@ func (f *failingConsumer) run(topic string, queue int) (seen int) {
 			seen++
 			r := sendBackRequest("cg", list[i].PhysicalOffset, 0, with("maxReconsumeTimes", "3"))
 			switch f.random.IntN(20) {
-			case 0: // crash before it is told
+			case 0: // crash before the send-back
 				f.crash()
 				return seen
-			case 1: // crash when it is told and before the answer
+			case 1: // crash between the send-back and its response
 				f.c.start(r)
 				f.crash()
 				return seen
-			case 2: // no answer in time: it is told by the other way too
+			case 2: // timeout: the client also sends the copy itself
 				wantCode(f.t, f.c.call(r), remoting.Success)
 				id := property(list[i].Properties, "UNIQ_KEY")
 				wantCode(f.t, f.c.call(resendRequest("cg", int(list[i].ReconsumeTimes)+1, 3, id, id).Field("l", "3")), remoting.Success)
@@ -390,7 +390,7 @@ func (f *failingConsumer) crash() {
 	}
 }
 
-// A thousand messages that nobody can consume end as a thousand dead letters, while consumers crash all the time.
+// A thousand messages that always fail become exactly a thousand dead letters, although consumers keep crashing.
 func TestDeadLettersAreCountedExactly(t *testing.T) {
 	const each, queues, retries = 250, 4, 3
 	n := openRetryNode(t, vfs.NewMemory())
@@ -401,7 +401,7 @@ func TestDeadLettersAreCountedExactly(t *testing.T) {
 		if i < each*queues-1 {
 			r.Flag = remoting.FlagOneWay
 			c.start(r)
-		} else { // those before it are stored before it
+		} else { // earlier sends are stored before this one
 			wantCode(t, c.call(r), remoting.Success)
 		}
 	}
@@ -432,10 +432,10 @@ func TestDeadLettersAreCountedExactly(t *testing.T) {
 	}
 }
 
-// Failures are forgotten some time after their group has gone past them, and not before.
+// Failure records are deleted some time after their group has consumed past them, and not before.
 func TestFailuresAreForgotten(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) {
-		o.FailureMemory, o.ClientExpiry = time.Millisecond, 50*time.Millisecond // looks every 5 ms
+		o.FailureMemory, o.ClientExpiry = time.Millisecond, 50*time.Millisecond // sweeps every 5 ms
 	})
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)

@@ -8,8 +8,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// route serves GET_ROUTEINFO_BY_TOPIC (class ClientRequestProcessor of the name server). A system topic is created when the first client asks for
-// its route.
+// route serves GET_ROUTEINFO_BY_TOPIC (the name server's class ClientRequestProcessor). A system topic is created when
+// a client first requests its route.
 func route(r *request) remoting.Answer {
 	fields := r.Reader()
 	topic, numbered := fields.String("topic"), fields.OptionalBool(remoting.PartitionsField, false)
@@ -20,7 +20,7 @@ func route(r *request) remoting.Answer {
 	show := func() *remoting.Command {
 		before := r.front.cluster.Image()
 		found, err := r.front.Route(r.via(), topic)
-		// duolog's own tools, which ask for partition numbers, keep no routes; gRPC clients know this node alone.
+		// duolog's tools, which request partition numbers, do not cache routes. gRPC clients know only this node.
 		if !numbered && r.front.cameBy(before, r.via()) == protocolRemoting {
 			r.front.noteRoute(before, &found)
 		}
@@ -47,8 +47,8 @@ func route(r *request) remoting.Answer {
 	})
 }
 
-// Route returns the brokers and queues of a topic, with the addresses of the listener by which the client came in. A broker whose leader has no
-// address there is left out.
+// Route returns the brokers and queues of a topic, with addresses that match the client's listener. A broker whose
+// leader has no such address is omitted.
 func (f *Front) Route(via Endpoint, name string) (remoting.TopicRoute, error) {
 	img := f.cluster.Image()
 	if name == templateTopic {
@@ -86,7 +86,8 @@ func (f *Front) Route(via Endpoint, name string) (remoting.TopicRoute, error) {
 	return route, nil
 }
 
-// WriteQueues lists the brokers that take a topic's messages, also those that have no leader at the moment; nil if there is no such topic.
+// WriteQueues lists the brokers that accept a topic's messages, including those that currently have no leader. It
+// returns nil for an unknown topic.
 func (f *Front) WriteQueues(name string) (queues []remoting.QueueData) {
 	img := f.cluster.Image()
 	t, ok := img.Resolve(name)
@@ -99,8 +100,8 @@ func (f *Front) WriteQueues(name string) (queues []remoting.QueueData) {
 	return queues
 }
 
-// templateRoute shows every broker as a place for new topics. Without automatic creation there is no such route, and the
-// sentence says which switch that is.
+// templateRoute lists every broker as accepting new topics. If auto-creation is disabled, there is no route and the
+// error names the setting.
 func (f *Front) templateRoute(img *image.Image, via Endpoint) (remoting.TopicRoute, error) {
 	if !f.options().AutoCreate {
 		return remoting.TopicRoute{}, refuse(remoting.TopicNotExist,
@@ -109,8 +110,8 @@ func (f *Front) templateRoute(img *image.Image, via Endpoint) (remoting.TopicRou
 	return f.brokersRoute(img, via, "", int(f.options().DefaultQueues), remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
 }
 
-// knownGroup says that a group has progress or settings here. Tools ask for the route of its retry topic to learn which brokers to
-// ask about it, also when nobody of RocketMQ's clients ever was a member.
+// knownGroup reports whether a group has committed offsets or settings. Tools request the route of its retry topic to
+// find the brokers to query, even if the group never had a RocketMQ member.
 func (f *Front) knownGroup(img *image.Image, group string) bool {
 	if _, set := img.Group(group); set {
 		return true
@@ -119,7 +120,7 @@ func (f *Front) knownGroup(img *image.Image, group string) bool {
 	return err == nil && len(store.GroupOffsets(group)) > 0
 }
 
-// brokersRoute shows every broker, or only the one that is named, with so many queues of a topic that does not exist.
+// brokersRoute returns a synthetic route with the given number of queues on every broker, or only on the named one.
 func (f *Front) brokersRoute(img *image.Image, via Endpoint, only string, queues, perm int) (remoting.TopicRoute, error) {
 	var route remoting.TopicRoute
 	for s := range img.Shards() {
@@ -137,7 +138,8 @@ func (f *Front) brokersRoute(img *image.Image, via Endpoint, only string, queues
 	return route, nil
 }
 
-// partitions returns the partitions that are a topic's queues, by broker and in the order of the queues; none if the topic does not exist.
+// partitions returns the Kafka partition numbers of a topic's queues, by broker and in queue order. The result is empty
+// for an unknown topic.
 func (f *Front) partitions(name string) map[string][]int32 {
 	img, all := f.cluster.Image(), map[string][]int32{}
 	if t, err := f.topic(img, name); err == nil {

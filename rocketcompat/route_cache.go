@@ -19,7 +19,7 @@ type cachedRoutes struct {
 	last map[image.NodeID]time.Time
 }
 
-// noteRoute records a route that a client of the remoting protocol is given.
+// recordRoute records a route that is sent to a remoting client.
 func (f *Front) noteRoute(img *image.Image, route *remoting.TopicRoute) {
 	f.cachedRoutes.mu.Lock()
 	defer f.cachedRoutes.mu.Unlock()
@@ -37,7 +37,7 @@ func (f *Front) noteRoute(img *image.Image, route *remoting.TopicRoute) {
 	}
 }
 
-// CachedRoutes says for how much longer clients may use the routes that this node has given them, by their target.
+// CachedRoutes returns, for each target node, how much longer clients may use the routes that this node sent them.
 func (f *Front) CachedRoutes() map[image.NodeID]time.Duration {
 	f.cachedRoutes.mu.Lock()
 	defer f.cachedRoutes.mu.Unlock()

@@ -11,25 +11,25 @@ import (
 	"github.com/duolog/duolog/kraft/leader"
 )
 
-// Routes say which queues of a topic are ordered, and which brokers take no messages for a while. Both stand beside the KV configs. A node without a
-// replica of their shard asks its leader for them every now and then.
+// Routes include the order config of topics and reflect which brokers are closed for writes. Both are stored with the
+// KV configs. A node without a replica of that shard polls its leader for them.
 
-// routeNotes are what such a node was told last.
+// routeConfig caches that state on a node without a replica.
 type routeNotes struct {
 	service *leader.Service[noRequest, map[string][]byte]
-	last    atomic.Pointer[map[string][]byte] // by record; nil: nothing yet
+	last    atomic.Pointer[map[string][]byte] // by record key; nil until the first fetch
 }
 
 type noRequest struct{}
 
 const (
-	// routeNotesInterval is how often they are asked for. Clients ask for routes every thirty seconds.
+	// routeConfigInterval is the polling interval. Clients refresh routes every thirty seconds.
 	routeNotesInterval = 5 * time.Second
-	// maxRouteNotes bounds them, in bytes. What is beyond stands in no route of such a node.
+	// maxRouteConfigBytes limits the size of the state. Entries beyond it are missing from the routes of such a node.
 	maxRouteNotes = 4 << 20
 )
 
-// orderConf is what was set for an order topic, "" if nothing was.
+// orderConf returns the order config of a topic, or "" if there is none.
 func (f *Front) orderConf(topic string) string {
 	if f.options().NoOrderRoutes {
 		return ""
@@ -37,10 +37,10 @@ func (f *Front) orderConf(topic string) string {
 	return f.routeNote(kvKey{orderNamespace, topic}.record())
 }
 
-// takesMessages says whether routes lead producers to a broker.
+// isWritable reports whether routes direct producers to a broker.
 func (f *Front) takesMessages(broker string) bool { return f.routeNote(closed+broker) == "" }
 
-// routeNote is one of them, "" if there is none or none is known.
+// routeConfigValue returns one record's value, or "" if it is absent or unknown.
 func (f *Front) routeNote(record string) string {
 	if store, err := f.coordinator(kvSlot); err == nil {
 		value, _ := store.State(record)
@@ -52,7 +52,7 @@ func (f *Front) routeNote(record string) string {
 	return ""
 }
 
-// answerRouteNotes tells another node all that stand in this one's replica.
+// serveRouteConfig returns all such records in this node's replica to another node.
 func (f *Front) answerRouteNotes(_ context.Context, shard image.ShardID, _ *noRequest) (map[string][]byte, error) {
 	store, ok := f.cluster.Store(shard)
 	if !ok {
@@ -72,7 +72,7 @@ func (f *Front) answerRouteNotes(_ context.Context, shard image.ShardID, _ *noRe
 	return notes, nil
 }
 
-// followRouteNotes asks for them, on a node that has no replica.
+// followRouteConfig polls for the records while this node has no replica.
 func (f *Front) followRouteNotes() {
 	defer f.stopped.Done()
 	f.learnRouteNotes()
@@ -87,7 +87,7 @@ func (f *Front) learnRouteNotes() {
 	}
 	notes, err := f.notes.service.AskAny(f.ctx, f.cluster.Image().Slot(kvSlot), peerTimeout, &noRequest{})
 	if err != nil {
-		f.log.Debug("what routes say of order and closed brokers is not in reach", "err", err)
+		f.log.Debug("failed to fetch order configs and closed brokers for routes", "err", err)
 		return
 	}
 	f.notes.last.Store(&notes)

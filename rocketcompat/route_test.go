@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// fakeCluster is metadata without logs behind it.
+// fakeCluster serves a fixed metadata image, without logs.
 type fakeCluster struct{ img *image.Image }
 
 func (c *fakeCluster) NodeID() image.NodeID                          { return 1 }
@@ -68,7 +68,7 @@ func via(listener string) Endpoint {
 	return Endpoint{Listener: listener, Local: netip.MustParseAddrPort("192.0.2.1:1"), Shard: image.NoShard}
 }
 
-// TestBrokerConfigNamesAnIPv6Address: host and port are told apart at the last colon.
+// TestBrokerConfigNamesAnIPv6Address checks that host and port are split at the last colon.
 func TestBrokerConfigNamesAnIPv6Address(t *testing.T) {
 	node := &image.Node{ID: 1, Directory: image.UUID{1}, Incarnation: image.UUID{1},
 		Listeners: []image.Listener{{Name: "ROCKETMQ", Protocol: "ROCKETMQ", Host: "2001:db8::1", Port: 10911}}}
@@ -82,7 +82,7 @@ func TestBrokerConfigNamesAnIPv6Address(t *testing.T) {
 	}
 }
 
-// Whoever comes in by a listener is sent to addresses of the listener that belongs to it.
+// A client gets the addresses of the listeners that correspond to the one it connected to.
 func TestRouteAddressesFollowTheListener(t *testing.T) {
 	f := testFront(t, twoNodes(t), nil)
 	for listener, want := range map[string]string{
@@ -101,8 +101,8 @@ func TestRouteAddressesFollowTheListener(t *testing.T) {
 	}
 }
 
-// TestRoutesByAnotherNode: a broker whose leader has no listener for RocketMQ's clients is reached by a node that has one, at its port for that
-// broker if there is one. One whose leader is dead is not shown.
+// TestRoutesByAnotherNode checks that a broker whose leader has no RocketMQ listener is routed through a node that has
+// one, using that node's port for the broker if it exists. A broker whose leader is down is omitted.
 func TestRoutesByAnotherNode(t *testing.T) {
 	img := twoNodes(t)
 	first, _ := img.Node(1)
@@ -173,7 +173,7 @@ func TestNoRoute(t *testing.T) {
 	}
 }
 
-// A node that is told to advertise every address sends clients to the one by which they came.
+// A node that advertises an unspecified address returns the address to which the client connected.
 func TestUnspecifiedHostBecomesTheOneReached(t *testing.T) {
 	img, err := twoNodes(t).Apply(&image.Node{ID: 1, Directory: image.UUID{1}, Incarnation: image.UUID{1},
 		Listeners: []image.Listener{{Name: "ROCKETMQ", Protocol: "ROCKETMQ", Host: "0.0.0.0", Port: 10911}}})
@@ -188,7 +188,7 @@ func TestUnspecifiedHostBecomesTheOneReached(t *testing.T) {
 	}
 }
 
-// A store host is an address, also where the listener advertises a name.
+// A store host is an IP address, even if the listener advertises a host name.
 func TestStoreHostOfANamedListener(t *testing.T) {
 	f := testFront(t, twoNodes(t), nil)
 	for listener, want := range map[string]string{"ROCKETMQ": "10.0.0.1:10911", "OUT_NAMESRV": "192.0.2.1:20911"} {
@@ -198,7 +198,8 @@ func TestStoreHostOfANamedListener(t *testing.T) {
 	}
 }
 
-// TestAMovedQueueIsNamed: who asks the wrong node hears which one leads, and that its routes are old.
+// TestWrongNodeReportsLeader checks that a request to the wrong node returns the leader and tells the client to refresh
+// its routes.
 func TestAMovedQueueIsNamed(t *testing.T) {
 	img := twoNodes(t)
 	f := testFront(t, img, nil)
@@ -210,7 +211,8 @@ func TestAMovedQueueIsNamed(t *testing.T) {
 	}
 }
 
-// TestABrokerWithoutALeader is in no route, but tools that tell all brokers something find whoever has a replica.
+// TestLeaderlessBroker checks that a broker without a leader is in no route, but that tools that contact all brokers
+// get a node with a replica.
 func TestABrokerWithoutALeader(t *testing.T) {
 	img := twoNodes(t)
 	node, _ := img.Node(2)

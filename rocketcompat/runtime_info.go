@@ -13,15 +13,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// What tools show as the broker's version; some compare the text, some read the number (class MQVersion).
+// The broker version reported to tools. Some compare the text and others the number (class MQVersion).
 const (
 	brokerVersion       = "V5_5_0"
 	brokerVersionNumber = 513
 )
 
-// runtimeInfo serves GET_BROKER_RUNTIME_INFO: how a broker is doing, under the names and in the forms that tools read (classes AdminBrokerProcessor
-// and StoreStatsService). Some tools need every name to be there. There are no thread pools in which requests queue, no page
-// cache lock, and no buffers before the log, so those are 0.
+// runtimeInfo serves GET_BROKER_RUNTIME_INFO: a broker's runtime statistics, with the keys and formats that tools parse
+// (classes AdminBrokerProcessor and StoreStatsService). Some tools require every key. duolog has no request thread
+// pools, page cache lock or buffers in front of the log, so those values are 0.
 func runtimeInfo(ctx context.Context, r *request) *remoting.Command {
 	f := r.front
 	s, store, err := f.led(f.cluster.Image(), r.via(), "")
@@ -66,7 +66,8 @@ func runtimeInfo(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(remoting.KVTable{Table: table}), nil)
 }
 
-// addRates adds how many messages came and went per second, and how many reads found some, in the last ten seconds, minute and ten minutes.
+// addRates adds the rates of produced messages, consumed messages, and pull hits and misses, over the last ten seconds,
+// minute and ten minutes.
 func (f *Front) addRates(table map[string]string, id image.ShardID) {
 	rates := func(flows ...flow) string {
 		var b strings.Builder
@@ -86,7 +87,7 @@ func (f *Front) addRates(table map[string]string, id image.ShardID) {
 	table["getFoundTps"], table["getMissTps"], table["getTotalTps"] = rates(found), rates(missed), rates(found, missed)
 }
 
-// putTimes are the classes by which tools show how long it took to store messages, with their upper bounds.
+// putTimes are the append latency buckets that tools display, with their upper bounds.
 var putTimes = [...]struct {
 	name  string
 	below time.Duration
@@ -96,7 +97,7 @@ var putTimes = [...]struct {
 	{"2~3s", 3 * time.Second}, {"3~4s", 4 * time.Second}, {"4~5s", 5 * time.Second}, {"5~10s", 10 * time.Second}, {"10s~", 1<<63 - 1},
 }
 
-// addPutTimes adds how long appends took: those of the last minute, and the longest since the node started.
+// addPutTimes adds the append latency distribution of the last minute and the maximum since startup.
 func (f *Front) addPutTimes(table map[string]string, id image.ShardID, longest time.Duration) {
 	var counts [len(rocketcore.AppendBounds) + 1]int64
 	for i := range counts {
@@ -117,7 +118,7 @@ func (f *Front) addPutTimes(table map[string]string, id image.ShardID, longest t
 	table["getMessageEntireTimeMax"] = itoa(time.Duration(f.pullsOf(id).longest.Load()).Milliseconds())
 }
 
-// percentile is the time in ms below which a share of the appends stayed, as if those of a class were spread evenly.
+// percentile returns an append latency percentile in ms, interpolating linearly within a bucket.
 func percentile(counts []int64, share float64) float64 {
 	all := int64(0)
 	for _, n := range counts {
@@ -138,7 +139,7 @@ func percentile(counts []int64, share float64) float64 {
 	return from
 }
 
-// overdue is for how long the first delayed message has waited that should have been delivered.
+// overdue returns how late the oldest due but undelivered delayed message is.
 func overdue(ctx context.Context, store *rocketcore.Store) (time.Duration, error) {
 	now := store.Now()
 	if now <= 0 { // the log is empty
@@ -151,7 +152,7 @@ func overdue(ctx context.Context, store *rocketcore.Store) (time.Duration, error
 	return time.Duration(now-late[0].Due) * time.Millisecond, nil
 }
 
-// firstPosition is that of the first entry that is kept.
+// firstPosition returns the position of the first retained entry.
 func firstPosition(store *rocketcore.Store) int64 {
 	segments := store.Log().Segments()
 	if len(segments) == 0 {
@@ -164,12 +165,12 @@ func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
 func decimal(n float64) string { return strconv.FormatFloat(n, 'f', 4, 64) }
 
-// runningFor writes a duration as upstream does.
+// runningFor formats a duration as Apache RocketMQ does.
 func runningFor(d time.Duration) string {
 	return fmt.Sprintf("[ %d days, %d hours, %d minutes, %d seconds ]", d/(24*time.Hour), d/time.Hour%24, d/time.Minute%60, d/time.Second%60)
 }
 
-// readableBytes writes a number of bytes as upstream does (MixAll.humanReadableByteCount), and as tools read it again.
+// readableBytes formats a byte count as Apache RocketMQ does (MixAll.humanReadableByteCount). Tools parse this format.
 func readableBytes(n int64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%d B", n)

@@ -18,7 +18,8 @@ func TestReadableBytes(t *testing.T) {
 	}
 }
 
-// TestPutTimesPart wants every append to be in the class to which its time belongs.
+// TestPutTimeBucketsAlign checks that the displayed buckets align with the store's, so that every append is counted in
+// the correct one.
 func TestPutTimesPart(t *testing.T) {
 	for _, class := range putTimes[:len(putTimes)-1] {
 		found := false

@@ -18,8 +18,8 @@ import (
 
 // send serves SEND_MESSAGE, SEND_MESSAGE_V2 and SEND_BATCH_MESSAGE (class SendMessageProcessor).
 //
-// The message is on its way into the log before the next request of the connection is looked at, so that the messages of one
-// connection for one queue are stored in the order in which they were sent.
+// The message is submitted to the log before the connection's next request is read, so messages sent to one queue on
+// one connection are stored in order.
 func send(r *request) remoting.Answer {
 	s, err := r.decodeSend()
 	if err != nil {
@@ -82,8 +82,8 @@ func (r *request) batchItems(s *Send) ([]Item, error) {
 	return items, nil
 }
 
-// sent is the answer to a send that was stored. Java clients read MSG_REGION and TRACE_ON without looking whether they
-// are there.
+// sent builds the response to a successful send. Java clients read MSG_REGION and TRACE_ON without checking that they
+// are present.
 func (r *request) sent(sent Sent) *remoting.Command {
 	answer, o := r.ok(), r.front.options()
 	answer.Fields = make(remoting.Fields, 0, 7)
@@ -101,71 +101,71 @@ func (r *request) sent(sent Sent) *remoting.Command {
 	return answer
 }
 
-// Send is one message, or one batch of messages of a topic, that a client wants stored.
+// Send is a request to store one message, or one batch of messages, in a topic.
 type Send struct {
 	Via            Endpoint
 	Client         netip.AddrPort
 	ProducerGroup  string
 	Topic          string
 	DefaultTopic   string // template for a topic that does not exist
-	DefaultQueues  int32  // queues wanted for it
+	DefaultQueues  int32  // queue count for an auto-created topic
 	Broker         string // "" from old clients
 	QueueID        int32  // negative: any
 	SysFlag        int32
 	BornTime       int64 // ms
 	ReconsumeTimes int32
-	// MaxReconsumeTimes is a consumer's limit of retries, of a copy that it sends to its retry topic; negative: none.
+	// MaxReconsumeTimes is the consumer's retry limit when it sends a copy to its retry topic; negative means none.
 	MaxReconsumeTimes int32
 	Items             []Item
 	Batch             bool
-	// FromKafka says that the properties are headers that a Kafka client wrote: none of them has a meaning here.
+	// FromKafka marks the properties as headers written by a Kafka client, which are not interpreted.
 	FromKafka bool
 
-	one      [1]Item      // memory for Items
-	prepared *preparation // of a transactional message; nil: it is none
-	priority int          // one more than the message's; 0: it has none
+	one      [1]Item      // backing array for a single item
+	prepared *preparation // nil unless the message is transactional
+	priority int          // the message's priority plus one; 0 if it has none
 }
 
-// Item is one message of a Send. Its body is not kept after StartSend has stored or refused the message.
+// Item is one message of a Send. Its body is not retained after the message has been stored or rejected.
 type Item struct {
 	Flag       int32
 	Body       []byte
 	Properties string // encoded
 }
 
-// Sent says where messages were stored.
+// Sent is the result of a successful send.
 type Sent struct {
-	// MessageID is the offset message id, or those of a batch joined by commas.
+	// MessageID is the offset message id or, for a batch, a comma-separated list of them.
 	MessageID   string
 	QueueID     int32
 	QueueOffset int64 // of the first message
 	// TransactionID is the UNIQ_KEY of a single message.
 	TransactionID string
-	// RecallHandle takes a delayed message back; "" if it was not delayed.
+	// RecallHandle is the handle to recall a delayed message; "" if it was not delayed.
 	RecallHandle string
-	// Append is where the time went.
+	// Append is the timing of the append.
 	Append wire.Append
 }
 
-// Sending is a Send under way.
+// PendingSend is a Send in progress.
 type Sending struct {
 	front *Front
 	send  *Send
 	topic *image.Topic // nil: it has to be created first
-	err   error        // why the send was refused
+	err   error        // set if the send was rejected
 
-	pending *rocketcore.Pending // nil: nothing was handed to the log yet
+	pending *rocketcore.Pending // nil until submitted to the log
 	to      place
 	queueID int32
 	host    netip.AddrPort // see storeHost
 	batch   batch
 }
 
-// StartSend checks a send and hands it to the log; Wait says what became of it. Sends to one queue are stored in the
-// order in which they were started. It waits only while the log takes no more; a topic that must be created first is created
-// in Wait, where order is not kept.
+// StartSend validates a send and submits it to the log; Wait returns the result. Sends to one queue are stored in the
+// order in which they were started. StartSend blocks only on log backpressure. A missing topic is created in Wait,
+// where order is not preserved.
 //
-// The order of the checks is that of SendMessageProcessor: name, system topic, existence, queue, properties, size.
+// The checks follow the order of SendMessageProcessor: name, system topic, existence, queue, properties, size.
 func (f *Front) StartSend(s *Send) *Sending {
 	img := f.cluster.Image()
 	sending := &Sending{front: f, send: s}
@@ -188,7 +188,7 @@ func (f *Front) StartSend(s *Send) *Sending {
 	return sending
 }
 
-// Wait returns where the messages were stored, once that is certain.
+// Wait blocks until the messages are committed and returns where they were stored.
 func (s *Sending) Wait(ctx context.Context) (Sent, error) {
 	group, retry := retryGroup(s.send.Topic)
 	switch {
@@ -204,7 +204,7 @@ func (s *Sending) Wait(ctx context.Context) (Sent, error) {
 	}
 	sent, err := s.stored(ctx)
 	if errors.Is(err, rocketcore.ErrUnknownQueue) {
-		// Another client's first message is creating the topic at this moment: the metadata has it, and its queues are not open yet.
+		// Another client's send is creating the topic: it is in the metadata, but its queues are not open yet.
 		if err := s.front.awaitQueues(ctx, s.topic); err != nil {
 			return Sent{}, err
 		}
@@ -222,7 +222,7 @@ func (f *Front) appendAndWait(ctx context.Context, s *Send) (Sent, error) {
 	return sending.stored(ctx)
 }
 
-// append hands the messages to the log, or sets err.
+// append submits the messages to the log, or sets err.
 func (s *Sending) append(img *image.Image) {
 	f := s.front
 	if s.queueID, s.to, s.err = f.sendQueue(img, s.send); s.err != nil {
@@ -242,10 +242,10 @@ func (s *Sending) append(img *image.Image) {
 		return
 	}
 	s.pending = s.to.store.Append(a)
-	a.Memory.Release() // the log holds it itself
+	a.Memory.Release() // the log holds its own reference
 }
 
-// stored waits for the log.
+// stored waits for the append to complete.
 func (s *Sending) stored(ctx context.Context) (Sent, error) {
 	if s.err != nil {
 		return Sent{}, s.err
@@ -263,22 +263,22 @@ func (s *Sending) stored(ctx context.Context) (Sent, error) {
 	sent.Append = wire.Append{Topic: s.send.Topic, Bytes: len(s.batch.bytes), Queued: queued, Stored: stored}
 	switch {
 	case appended.Delayed:
-		sent.QueueOffset = 0 // it has none yet
+		sent.QueueOffset = 0 // no offset is assigned yet
 		sent.RecallHandle = recallHandle(s.send.Topic, s.to.shard.Name, s.batch.due, s.batch.uniqueID)
 	case s.send.prepared != nil:
-		sent.QueueOffset = appended.Number // it has no offset yet; the producer's decision brings this number back
+		sent.QueueOffset = appended.Number // no offset yet; the producer returns this number in END_TRANSACTION
 	}
 	return sent, nil
 }
 
-// checkSend makes the checks that need no topic.
+// checkSend performs the checks that do not need the topic.
 func (f *Front) checkSend(img *image.Image, s *Send) error {
 	if err := checkSendName(img, s.Topic); err != nil {
 		return err
 	}
 	switch {
 	case s.Batch && image.GroupTopic(s.Topic):
-		return refuse(remoting.MessageIllegal, "topic %q: a batch can't go to a retry topic", s.Topic)
+		return refuse(remoting.MessageIllegal, "topic %q: a batch cannot be sent to a retry topic", s.Topic)
 	case len(s.Items) == 0:
 		return refuse(remoting.MessageIllegal, "the batch is empty")
 	case len(s.Items) > f.options().MaxBatch:
@@ -287,11 +287,11 @@ func (f *Front) checkSend(img *image.Image, s *Send) error {
 	return nil
 }
 
-// checkSendName refuses names that no topic can have, and topics that are not the clients' to write to. A topic of a Kafka
-// client may be named as only Kafka allows.
+// checkSendName rejects invalid topic names and system topics. An existing topic may have a name that is valid only in
+// Kafka.
 func checkSendName(img *image.Image, name string) error {
 	if name == "" {
-		return refuse(remoting.InvalidParameter, "the topic has no name")
+		return refuse(remoting.InvalidParameter, "the topic name is missing")
 	}
 	if closedTopics[name] {
 		return refuse(remoting.NoPermission, "topic %q is a system topic: clients may not send to it", name)
@@ -305,8 +305,8 @@ func checkSendName(img *image.Image, name string) error {
 	return refuse(remoting.InvalidParameter, "%v", controller.CheckTopicName(name, image.ByRocketMQ, false))
 }
 
-// createForSend creates the topic of a send where that is allowed: a retry topic for its group, any other if the client
-// names the template that has a route.
+// createForSend auto-creates the topic of a send if allowed: system and built-in topics always, and other topics if the
+// client names a valid template topic.
 func (f *Front) createForSend(ctx context.Context, s *Send) error {
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
@@ -322,7 +322,7 @@ func (f *Front) createForSend(ctx context.Context, s *Send) error {
 	if !f.options().AutoCreate || !ok || image.GroupTopic(s.Topic) || s.Topic == templateTopic {
 		return unknown
 	}
-	if s.DefaultQueues > 0 && s.QueueID < s.DefaultQueues { // who names a later one goes by all of the template's route
+	if s.DefaultQueues > 0 && s.QueueID < s.DefaultQueues { // a client that names a higher queue is using the template's full route
 		queues = min(queues, s.DefaultQueues)
 	}
 	if broker == "" {
@@ -332,7 +332,7 @@ func (f *Front) createForSend(ctx context.Context, s *Send) error {
 	return err
 }
 
-// awaitQueues waits until the queues of a topic that the metadata has are open.
+// awaitQueues waits until the queues of a topic that exists in the metadata are open.
 func (f *Front) awaitQueues(ctx context.Context, topic *image.Topic) error {
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
@@ -342,7 +342,7 @@ func (f *Front) awaitQueues(ctx context.Context, topic *image.Topic) error {
 	return err
 }
 
-// sendQueue chooses the queue: the one that was asked for, or any on the shard. A message's priority has precedence.
+// sendQueue selects the requested queue, or a random one on the shard. A message's priority takes precedence.
 func (f *Front) sendQueue(img *image.Image, s *Send) (int32, place, error) {
 	queueID := s.QueueID
 	if queueID < 0 || s.priority > 0 {
@@ -363,13 +363,13 @@ func (f *Front) sendQueue(img *image.Image, s *Send) (int32, place, error) {
 	}
 	at, err := f.find(img, s.Via, s.Topic, s.Broker, queueID)
 	if err == nil && at.topic.Configs[controller.Order] == "true" && !f.takesMessages(at.shard.Name) {
-		// Clients keep other topics away by their routes; here a message more could come out of order.
-		err = refuse(remoting.NoPermission, "broker %q takes no messages (WIPE_WRITE_PERM_OF_BROKER), and topic %q is ordered", at.shard.Name, at.topic.Name)
+		// Other topics rely on routes alone. For an ordered topic, one more message could arrive out of order.
+		err = refuse(remoting.NoPermission, "broker %q is closed for writes (WIPE_WRITE_PERM_OF_BROKER), and topic %q is ordered", at.shard.Name, at.topic.Name)
 	}
 	return queueID, at, err
 }
 
-// messageIDs names the messages of a batch, whose positions follow each other.
+// messageIDs returns the ids of a batch's messages, whose positions are consecutive.
 func messageIDs(host netip.AddrPort, position message.Position, count int) string {
 	if count == 1 {
 		return remoting.OffsetMessageID(host, int64(position))

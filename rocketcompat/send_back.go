@@ -25,19 +25,20 @@ func sendBack(ctx context.Context, r *request) *remoting.Command {
 	return r.done(r.front.SendBack(ctx, b))
 }
 
-// SendBack says that a group has failed to consume a message.
+// SendBack reports that a group has failed to consume a message.
 type SendBack struct {
 	Via      Endpoint
 	Group    string
 	Broker   string
-	Position int64 // of the message, which consumers get as its physical offset
-	// Topic is what the consumer calls the message's topic, "" if it does not say.
+	Position int64 // the message's physical offset, as delivered to consumers
+	// Topic is the consumer's name for the message's topic, or "" if omitted.
 	Topic string
 	// Level is a delay level, 0 to let the server choose, or negative for the dead-letter topic.
 	Level int32
-	// MaxReconsumeTimes is the client's limit of retries; negative: it has none.
+	// MaxReconsumeTimes is the client's retry limit, or negative if it has none.
 	MaxReconsumeTimes int32
-	// MayRead refuses the topic that the message is found in: a position may be that of any topic, and the group gets a copy. Nil refuses none.
+	// MayRead authorizes reading the topic in which the message is found, because the position can be in any topic and
+	// the group receives a copy. nil allows all topics.
 	MayRead func(topic string) error
 }
 
@@ -57,7 +58,7 @@ func (f *Front) SendBack(ctx context.Context, b *SendBack) error {
 	}
 	settings := groupSettings(img, b.Group, shard.Name)
 	if settings.RetryQueues <= 0 {
-		return nil // the group's settings say that failed messages are dropped
+		return nil // the group is configured to drop failed messages
 	}
 	c := &failure{
 		group: b.Group, via: b.Via, shard: shard, settings: settings, level: b.Level, limit: b.MaxReconsumeTimes,
@@ -69,7 +70,7 @@ func (f *Front) SendBack(ctx context.Context, b *SendBack) error {
 	return err
 }
 
-// readFailed reads the message that failed and makes the copy that is to be stored.
+// readFailed reads the failed message and builds the copy to store.
 func (f *Front) readFailed(img *image.Image, c *failure, b *SendBack) error {
 	store, err := f.storeOf(img, c.shard)
 	if err != nil {
@@ -87,7 +88,7 @@ func (f *Front) readFailed(img *image.Image, c *failure, b *SendBack) error {
 	return f.copyFailed(img, c, store, &found, ordinal, b.Topic)
 }
 
-// copyFailed makes the copy of a record of a batch. Called is the consumer's name for its topic.
+// copyFailed builds the copy of one record of a batch. called is the consumer's name for its topic.
 func (f *Front) copyFailed(img *image.Image, c *failure, store *rocketcore.Store, found *rocketcore.Found, ordinal int, called string) error {
 	at := found.Position + message.Position(ordinal)
 	position := int64(at)
@@ -105,7 +106,8 @@ func (f *Front) copyFailed(img *image.Image, c *failure, store *rocketcore.Store
 		return refuse(remoting.SystemError, "there is no message at position %d to send back", position)
 	}
 	c.message = message.FromRecord(records[i], records[i].Attributes(attributes))
-	// Every message of RocketMQ's clients has a UNIQ_KEY. That also tells for a copy, whose form doesn't.
+	// Every RocketMQ message has a UNIQ_KEY. Its absence also identifies a copy of a Kafka record, which the form does
+	// not.
 	c.fromKafka = c.message.Form != message.FormPlain || c.message.UniqKey() == ""
 	showDequeued(&c.message, found)
 	c.message.ReconsumeTimes++

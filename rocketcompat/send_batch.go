@@ -15,18 +15,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// batch is the record batch that a send becomes, with what the log's index needs to know of it.
+// batch is the record batch built from a send, with the metadata that the index needs.
 type batch struct {
 	bytes      message.Batch
-	memory     *memory.Block // where they lie
+	memory     *memory.Block // backing memory of bytes
 	attributes []byte        // RocketMQ's attributes of the messages, which are stored beside the records
 	tagHash    int64
 	sameTag    bool
-	due        int64  // when it is to be delivered, ms; 0: at once
+	due        int64  // delivery time in ms; 0: immediately
 	uniqueID   string // UNIQ_KEY of a single message
 }
 
-// draft has the messages of a send while they become a batch. Its memory is used again.
+// draft holds the messages of a send while the batch is built. Drafts are pooled.
 type draft struct {
 	records    []message.Record
 	attributes []message.Attributes
@@ -36,7 +36,7 @@ type draft struct {
 
 var drafts = sync.Pool{New: func() any { return new(draft) }}
 
-// keptDraft is up to how many messages a draft's memory is used again.
+// maxPooledDraft is the largest draft, in messages, that is returned to the pool.
 const keptDraft = 256
 
 func (d *draft) release() {
@@ -71,7 +71,7 @@ func (f *Front) buildBatch(s *Send, to place, queueID int32, host netip.AddrPort
 			return batch{}, err
 		}
 		if s.Batch && out.due != 0 {
-			return batch{}, refuse(remoting.MessageIllegal, "message %d of the batch is delayed: send it by itself", i+1)
+			return batch{}, refuse(remoting.MessageIllegal, "message %d of the batch is delayed: send it individually", i+1)
 		}
 		hash := message.TagHash(m.Tag())
 		if i == 0 {
@@ -89,7 +89,7 @@ func (f *Front) buildBatch(s *Send, to place, queueID int32, host netip.AddrPort
 			return batch{}, keyMissing(s, i, to.topic)
 		}
 		if settings.Compact && attributes.Form == message.FormPlain && len(record.Value) == 0 {
-			record.Value = nil // so that Kafka's clients know it for the deletion that it is
+			record.Value = nil // Kafka clients recognize a nil value as a tombstone
 		}
 		d.records, d.attributes = append(d.records, record), append(d.attributes, attributes)
 	}
@@ -100,7 +100,8 @@ func (f *Front) buildBatch(s *Send, to place, queueID int32, host netip.AddrPort
 	return out, nil
 }
 
-// hasKey says whether a message has what compaction goes by: its KEYS, or, of a record of Kafka's that a client sends on, the key.
+// hasKey reports whether a message has a compaction key: its KEYS or, for a Kafka record that a client resends, the
+// record key.
 func hasKey(m *message.Message, r *message.Record, form message.Form) bool {
 	if form != message.FormPlain {
 		return r.Key != nil
@@ -109,23 +110,24 @@ func hasKey(m *message.Message, r *message.Record, form message.Form) bool {
 	return strings.TrimSpace(keys) != ""
 }
 
-// keyMissing refuses a message without KEYS in a compacted topic, as upstream does (SendMessageProcessor.sendMessage). There such a message of
-// a batch is answered as stored, and no consumer ever gets it.
+// keyMissing rejects a message without KEYS in a compacted topic, as Apache RocketMQ does
+// (SendMessageProcessor.sendMessage). In a batch, Apache RocketMQ instead acknowledges such a message and never
+// delivers it.
 func keyMissing(s *Send, i int, topic *image.Topic) error {
 	which := "the message"
 	if s.Batch {
 		which = "message " + strconv.Itoa(i+1) + " of the batch"
 	}
-	return refuse(remoting.MessageIllegal, "required message key is missing: topic %q is compacted, it keeps the newest message of each key, and %s has no KEYS",
+	return refuse(remoting.MessageIllegal, "required message key is missing: topic %q is compacted and keeps the newest message of each key, but %s has no KEYS",
 		topic.Name, which)
 }
 
-// settingsOf returns a topic's own settings over the node's.
+// settingsOf returns a topic's settings, with the node's defaults for those not set.
 func (f *Front) settingsOf(t *image.Topic) image.Settings {
 	return t.Settings(f.options().Topics)
 }
 
-// checkSize compares the size of the bodies, as they came, with the topic's limit.
+// checkSize checks the size of the bodies, as received, against the topic's limit.
 func (f *Front) checkSize(s *Send, topic *image.Topic) error {
 	limit := int(f.settingsOf(topic).MaxMessageBytes)
 	size := 0
@@ -139,10 +141,10 @@ func (f *Front) checkSize(s *Send, topic *image.Topic) error {
 	return nil
 }
 
-// serverFlags are the bits of a message's flag that only the server sets: they say how it has stored the message.
+// serverFlags are the system flag bits that only the server sets. They describe how the message is stored.
 const serverFlags = remoting.SysBornHostV6 | remoting.SysStoreHostV6 | remoting.SysTransactional | remoting.SysNeedUnwrap | remoting.SysInnerBatch
 
-// incoming makes a message of what the client sent. Its properties lie in the draft.
+// incoming builds a message from a sent item. Its properties use the draft's memory.
 func (f *Front) incoming(s *Send, item *Item, host netip.AddrPort, d *draft) (message.Message, error) {
 	properties, err := f.incomingProperties(d.properties[:0], item.Properties, !s.FromKafka)
 	if err != nil {
@@ -165,8 +167,8 @@ func (f *Front) incoming(s *Send, item *Item, host netip.AddrPort, d *draft) (me
 	return m, nil
 }
 
-// serverProperties are properties that no producer may set; they are dropped. The server adds them on delivery (deliveryProperties),
-// makes handles of them, or, as consumers do, records in them what became of a message.
+// serverProperties are dropped from produced messages. The server adds them on delivery (deliveryProperties) or builds
+// handles from them, or the server and consumers use them to record a message's history.
 var serverProperties = map[string]bool{
 	"CLUSTER": true, "MSG_REGION": true, "TRACE_ON": true, "POP_CK": true, "POP_CK_OFFSET": true, "1ST_POP_TIME": true,
 	"REAL_TOPIC": true, "REAL_QID": true, "TRAN_PREPARED_QUEUE_OFFSET": true, "TRANSACTION_CHECK_TIMES": true,
@@ -177,7 +179,7 @@ var serverProperties = map[string]bool{
 // transientProperties is the prefix of properties that clients use only among themselves (class MessageConst).
 const transientProperties = "__RMQ.TRANSIENT."
 
-// forged says that producers may not set a property.
+// isReserved reports whether producers are not allowed to set a property.
 func forged(name string) bool {
 	return serverProperties[name] || strings.HasPrefix(name, transientProperties)
 }

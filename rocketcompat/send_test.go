@@ -19,7 +19,7 @@ import (
 
 var encodings = map[string]remoting.Encoding{"JSON": remoting.EncodingJSON, "binary": remoting.EncodingBinary}
 
-// A message that was sent comes back with everything that was in it, in both header encodings.
+// A sent message is pulled back intact, in both header encodings.
 func TestSendAndPull(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	for name, encoding := range encodings {
@@ -66,7 +66,8 @@ func TestSendAndPull(t *testing.T) {
 	}
 }
 
-// A message without a unique key gets one; the first version of the header has long names; a negative queue is any.
+// A message without a unique key is assigned one. The version 1 header uses long field names. A negative queue id
+// selects any queue.
 func TestSendV1(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 4)
@@ -84,7 +85,7 @@ func TestSendV1(t *testing.T) {
 	}
 }
 
-// One answer names every message of a batch, and they take consecutive offsets.
+// One response lists the ids of all messages of a batch, which get consecutive offsets.
 func TestSendBatch(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -121,7 +122,7 @@ func TestSendBatch(t *testing.T) {
 	}
 }
 
-// Clients trace a message unless that says otherwise.
+// Clients trace a message unless its TRACE_ON property disables it.
 func TestBatchWithoutTrace(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.TraceOn = false })
 	n.topic("T", 1)
@@ -146,14 +147,15 @@ func TestOneWaySend(t *testing.T) {
 	r := sendV2("T", 0, "quiet", "")
 	r.Flag = remoting.FlagOneWay
 	c.start(r)
-	// The next send is answered, and the first of the two answers is its own.
+	// The one-way send gets no response, so the first response belongs to the next send.
 	answer := c.call(sendV2("T", 0, "loud", ""))
 	if number(t, answer, "queueOffset") != 1 {
 		t.Errorf("answer is %+v", answer)
 	}
 }
 
-// Bodies that the client compressed are delivered plain, so that Kafka readers see what RocketMQ readers see.
+// Bodies that the client compressed are delivered uncompressed, so that Kafka and RocketMQ consumers see the same
+// bytes.
 func TestCompressedBody(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -193,7 +195,7 @@ func TestSendRefusals(t *testing.T) {
 		remark  string
 	}{
 		"bad name":       {sendV2("a b", 0, "x", ""), remoting.InvalidParameter, `"a b"`},
-		"no name":        {sendV2("", 0, "x", ""), remoting.InvalidParameter, "no name"},
+		"no name":        {sendV2("", 0, "x", ""), remoting.InvalidParameter, "name is missing"},
 		"system topic":   {sendV2("SCHEDULE_TOPIC_XXXX", 0, "x", ""), remoting.NoPermission, "system topic"},
 		"template":       {sendV2("TBW102", 0, "x", ""), remoting.TopicNotExist, "TBW102"},
 		"no such queue":  {sendV2("T", 2, "x", ""), remoting.InvalidParameter, "queues 0 to 1"},
@@ -226,7 +228,7 @@ func TestSendRefusals(t *testing.T) {
 func TestAutoCreate(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.DefaultQueues = 3 })
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	wantCode(t, c.call(sendV2("fresh", 2, "x", "")), remoting.Success) // the client asks for 4, the template has 3
+	wantCode(t, c.call(sendV2("fresh", 2, "x", "")), remoting.Success) // the client requests 4 queues, the template has 3
 	if topic, ok := n.Image().Topic("fresh"); !ok || len(topic.Queues) != 3 {
 		t.Errorf("topic is %+v", topic)
 	}
@@ -237,7 +239,8 @@ func TestAutoCreate(t *testing.T) {
 	wantCode(t, c.call(sendV2("%DLQ%cg", 0, "x", "")), remoting.TopicNotExist)
 }
 
-// TestAutoCreateByTheWholeRoute: a client that does not cut the template's route by the number that it asks for finds its queue.
+// TestAutoCreateByTheWholeRoute checks that a client that uses the template's full route, ignoring its own requested
+// queue count, finds its queue.
 func TestAutoCreateByTheWholeRoute(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -264,18 +267,18 @@ func TestAutoCreateOff(t *testing.T) {
 	wantCode(t, c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102")), remoting.TopicNotExist)
 }
 
-// A message that comes while another client's first message is creating the topic waits for its queues.
+// A send that arrives while another client's send is creating the topic waits for its queues.
 func TestSendToATopicThatIsBeingCreated(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	_, err := controller.Propose(context.Background(), n.meta, &controller.CreateTopics{
 		Topics: []controller.NewTopic{{Name: "T", Queues: 2, Replicas: -1}}, Origin: image.ByRocketMQ,
 	})
-	must.OK(t, err) // in the metadata, and no queue is open
+	must.OK(t, err) // in the metadata, but no queue is open
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	wantCode(t, c.call(sendV2("T", 1, "x", "")), remoting.Success)
 }
 
-// A topic's compression.type is what messages are stored in, and consumers don't see it.
+// Messages are stored with the topic's compression.type, transparently to consumers.
 func TestSendIntoACompressedTopic(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("orders", 1)
@@ -293,8 +296,8 @@ func TestSendIntoACompressedTopic(t *testing.T) {
 	}
 }
 
-// TestTimesForKafkasReaders sends by a clock that is behind, and wants records to have the time that the node's setting, or the topic's
-// own, says.
+// TestTimestampsForKafkaConsumers sends with a clock that is behind, and checks that record timestamps follow the
+// node's or the topic's timestamp type.
 func TestTimesForKafkasReaders(t *testing.T) {
 	for _, logTime := range []bool{false, true} {
 		n := openNode(t, vfs.NewMemory(), func(o *Options) { o.Topics.LogAppendTime = logTime })

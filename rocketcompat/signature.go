@@ -10,17 +10,18 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// Clients of both ACL generations sign each request (AclClientRPCHook): the access key is a user's name, and the secret key the user's password. There
-// is no login that would hold for the connection.
+// Clients of RocketMQ ACL 1.0 and 2.0 sign each request (AclClientRPCHook). The access key is a user name, and the
+// secret key is the user's password. There is no connection-level authentication.
 
-// noSecret is the secret of users who have none: no signature fits, and finding that out takes as long as with any other.
+// noSecret stands in for a missing password. No signature matches it, and verification takes the same time as for a
+// real one.
 var noSecret = rand.Text()
 
-// identify finds out who sends a request of the remoting protocol.
+// identify authenticates a remoting request.
 func (f *Front) identify(r *request) (err error) {
 	accessKey, _ := r.Fields.Get(remoting.AccessKeyField)
 	if accessKey == "" && remoting.RequestCode(r.Code) == remoting.GiveUpPort {
-		return nil // another node of this machine asks, which is no user
+		return nil // sent by another node on this machine, not by a user
 	}
 	r.principal, err = f.Identify(r.who(), accessKey, func(secret string) bool {
 		given, _ := r.Fields.Get(remoting.SignatureField)
@@ -29,8 +30,9 @@ func (f *Front) identify(r *request) (err error) {
 	return err
 }
 
-// Identify returns the principal of a request, by either protocol. The access key is "" if it is not signed, and fits says whether a secret key has made
-// its signature. Where nobody has to sign, a client whose signature does not fit is who its connection says.
+// Identify returns the principal of a remoting or gRPC request. accessKey is "" for an unsigned request, and verify
+// reports whether a secret key produced the signature. If the listener does not require signatures, an invalid
+// signature falls back to the connection's principal.
 func (f *Front) Identify(c authorizer.Client, accessKey string, fits func(secret string) bool) (principal string, err error) {
 	required := f.mustSign(c.Listener)
 	if accessKey == "" {
@@ -38,31 +40,31 @@ func (f *Front) Identify(c authorizer.Client, accessKey string, fits func(secret
 			return c.Principal, nil
 		}
 		f.noteBadSignature(c, accessKey, "the request is not signed", required)
-		return "", refuse(remoting.NoPermission, "the request is not signed: give the client an access key and a secret key, which are a user's name and password")
+		return "", refuse(remoting.NoPermission, "the request is not signed: configure the client with an access key and a secret key (a user's name and password)")
 	}
 	secret, kept := f.secretOf(accessKey)
 	if fits(secret) && kept {
 		return userPrincipal(accessKey), nil
 	}
-	why := "the secret key is not the user's password"
+	why := "the secret key does not match the user's password"
 	if !kept {
-		why = "there is no such user, the user is disabled, or no password is kept for signatures (duolog user add --rocketmq)"
+		why = "the user does not exist, is disabled, or has no password stored for signatures (duolog user add --rocketmq)"
 	}
 	f.noteBadSignature(c, accessKey, why, required)
 	if !required {
 		return c.Principal, nil
 	}
-	return "", refuse(remoting.NoPermission, "the signature does not fit: there is no user %q who may sign, or the secret key is another one", clip(accessKey))
+	return "", refuse(remoting.NoPermission, "signature verification failed: user %q is not enabled for signing, or the secret key is wrong", clip(accessKey))
 }
 
 func (f *Front) noteBadSignature(c authorizer.Client, accessKey, why string, refused bool) {
 	f.counters.unsigned.Inc()
 	if skipped, ok := f.badSignatures.Allow(f.now()); ok {
-		f.log.Warn("a signature does not fit", "access_key", clip(accessKey), "client", c.Address, "listener", c.Listener, "why", why, "refused", refused, "skipped", skipped)
+		f.log.Warn("signature verification failed", "access_key", clip(accessKey), "client", c.Address, "listener", c.Listener, "reason", why, "rejected", refused, "skipped", skipped)
 	}
 }
 
-// secretOf is a user's password, or noSecret if none is kept or the user is disabled.
+// secretOf returns a user's password, or noSecret if none is stored or the user is disabled.
 func (f *Front) secretOf(accessKey string) (secret string, kept bool) {
 	if user, ok := f.cluster.Image().User(accessKey); ok && !user.Disabled {
 		if password, ok := f.passwords.Open(user.Name, user.Password); ok {

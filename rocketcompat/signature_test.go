@@ -11,7 +11,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// openSigned opens a node with users whose passwords are their names backwards. Clients of its broker port have to sign, those of the name server may.
+// openSigned opens a node whose users' passwords are their names reversed. Signatures are required on the broker port
+// and optional on the name server port.
 func openSigned(t *testing.T, users ...string) (n *testNode, broker, nameServer *testClient) {
 	t.Helper()
 	n = openNode(t, vfs.NewMemory(), nil)
@@ -29,7 +30,8 @@ func signed(r *remoting.Command, user, secret string) *remoting.Command {
 	return r
 }
 
-// TestSignatures: who has signed is who the rules are about, and a signature holds for what it was made for alone.
+// TestSignatures checks that ACLs apply to the signing user, and that a signature is valid only for the request that it
+// was computed for.
 func TestSignatures(t *testing.T) {
 	n, broker, nameServer := openSigned(t, "alice", "bob")
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:alice"}})
@@ -44,32 +46,33 @@ func TestSignatures(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		request *remoting.Command
-		says    string // "" for success
+		remark  string // "" for success
 	}{
 		{"a super user", signed(ask(), "alice", "password of alice"), ""},
 		{"fields that are added after the signature by old clients", old.Field("_UNIQUE_KEY_QUERY", "true"), ""},
-		{"somebody without rules", signed(ask(), "bob", "password of bob"), "User:bob may not"},
-		{"another secret", signed(ask(), "alice", "password of bob"), "does not fit"},
-		{"nobody", signed(ask(), "carol", "password of carol"), "does not fit"},
-		{"no secret", signed(ask(), "alice", ""), "does not fit"},
-		{"another body", changed, "does not fit"},
-		{"another field", signed(ask(), "alice", "password of alice").Field("c", "3"), "does not fit"},
-		{"no signature", ask().Field(remoting.AccessKeyField, "alice"), "does not fit"},
+		{"somebody without rules", signed(ask(), "bob", "password of bob"), "User:bob is not authorized"},
+		{"another secret", signed(ask(), "alice", "password of bob"), "signature verification failed"},
+		{"nobody", signed(ask(), "carol", "password of carol"), "signature verification failed"},
+		{"no secret", signed(ask(), "alice", ""), "signature verification failed"},
+		{"another body", changed, "signature verification failed"},
+		{"another field", signed(ask(), "alice", "password of alice").Field("c", "3"), "signature verification failed"},
+		{"no signature", ask().Field(remoting.AccessKeyField, "alice"), "signature verification failed"},
 		{"nothing", ask(), "not signed"},
 	} {
 		answer := broker.call(test.request)
-		if code := remoting.ResponseCode(answer.Code); code == remoting.Success != (test.says == "") || code != remoting.Success && code != remoting.NoPermission ||
-			!strings.Contains(answer.Remark, test.says) {
+		if code := remoting.ResponseCode(answer.Code); code == remoting.Success != (test.remark == "") || code != remoting.Success && code != remoting.NoPermission ||
+			!strings.Contains(answer.Remark, test.remark) {
 			t.Errorf("%s: %v %s", test.name, code, answer.Remark)
 		}
 	}
-	// Where nobody has to sign, a signature that does not fit makes nobody of its client, and one that does says who it is.
+	// Where signatures are optional, an invalid signature leaves the client anonymous, and a valid one authenticates
+	// it.
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:ANONYMOUS"}})
 	wantCode(t, nameServer.call(signed(ask(), "alice", "guessed")), remoting.Success)
 	wantCode(t, nameServer.call(signed(ask(), "alice", "password of alice")), remoting.NoPermission)
 }
 
-// TestNoCodeIsServedUnsigned: where clients have to sign, no request without a signature reaches its handler.
+// TestNoCodeIsServedUnsigned checks that where signatures are required, no unsigned request reaches its handler.
 func TestNoCodeIsServedUnsigned(t *testing.T) {
 	_, broker, _ := openSigned(t)
 	for code := range table {

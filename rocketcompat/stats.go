@@ -13,10 +13,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// What tools ask of queues and groups. As upstream, each broker answers for its own queues; tools ask them all.
+// Queue and group statistics for tools. As in Apache RocketMQ, each broker reports its own queues, and tools query all
+// brokers.
 
-// topicStats serves GET_TOPIC_STATS_INFO (class AdminBrokerProcessor, as all of these): the extents of a topic's queues, and how many messages come
-// in a second.
+// topicStats serves GET_TOPIC_STATS_INFO (class AdminBrokerProcessor, like the other requests in this file): the offset
+// ranges of a topic's queues and its produce rate.
 func topicStats(r *request) *remoting.Command {
 	fields := r.Reader()
 	topic := fields.String("topic")
@@ -41,7 +42,8 @@ func topicStats(r *request) *remoting.Command {
 	return r.body(remoting.AppendTopicStats(nil, table, f.traffic.perSecond(flow{shard: s.ID, topic: t.ID})), nil)
 }
 
-// earliestTime serves GET_EARLIEST_MSG_STORETIME: when the first message that a queue still has was stored, in ms; -1 if it has none.
+// earliestTime serves GET_EARLIEST_MSG_STORETIME: the store time of a queue's first retained message, in ms, or -1 if
+// it is empty.
 func earliestTime(r *request) *remoting.Command {
 	fields := r.Reader()
 	q := r.queue(fields)
@@ -63,8 +65,9 @@ func earliestTime(r *request) *remoting.Command {
 	return r.ok().IntField("timestamp", first)
 }
 
-// consumeStats serves GET_CONSUME_STATS: how far a group is in the topics in which it has committed offsets or, with names, in those, even if it
-// never was there. While it has members, topics to which they are not subscribed are left out, unless they are in topicList.
+// consumeStats serves GET_CONSUME_STATS: a group's progress in the topics where it has committed offsets or, if topics
+// are named, in those, even without offsets. While the group has members, topics to which they do not subscribe are
+// omitted unless they are in topicList.
 func consumeStats(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	group := fields.String("consumerGroup")
@@ -76,7 +79,8 @@ func consumeStats(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.AppendConsumeStats(nil, table, perSecond), err)
 }
 
-// consumeStats also returns how many messages the group reads there in a second. With all, topics to which no member is subscribed are included.
+// consumeStats returns a group's offsets and its consume rate in messages per second. If all is set, topics to which no
+// member subscribes are included.
 func (f *Front) consumeStats(
 	ctx context.Context, via Endpoint, group string, names []string, all bool,
 ) (map[remoting.MessageQueue]remoting.ConsumeOffset, float64, error) {
@@ -122,7 +126,8 @@ func (f *Front) consumeStats(
 	return table, perSecond, nil
 }
 
-// brokerConsumeStats serves GET_BROKER_CONSUME_STATS: how far all groups are in a broker's queues, or only in those of ordered topics.
+// brokerConsumeStats serves GET_BROKER_CONSUME_STATS: the progress of all groups in a broker's queues, optionally only
+// for ordered topics.
 func brokerConsumeStats(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	ordered := fields.OptionalBool("isOrder", false)
@@ -138,7 +143,7 @@ func brokerConsumeStats(ctx context.Context, r *request) *remoting.Command {
 	out.Address, _ = f.address(img, via, f.cluster.NodeID(), s.ID)
 	for group := range f.groupsWithOffsets(img) {
 		if checkGroup(group) != nil {
-			continue // RocketMQ's tools can't name it
+			continue // not a valid group name in RocketMQ
 		}
 		topics, err := f.topicsOfGroup(ctx, group)
 		if err != nil {
@@ -165,7 +170,7 @@ func brokerConsumeStats(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.AppendBrokerConsumeStats(nil, &out), nil)
 }
 
-// groupsWithOffsets returns the groups that have committed offsets, as far as this node knows.
+// groupsWithOffsets returns the groups that have committed offsets on this node's replicas.
 func (f *Front) groupsWithOffsets(img *image.Image) map[string]bool {
 	groups := map[string]bool{}
 	for shard := range img.Shards() {
@@ -252,7 +257,8 @@ func (f *Front) topicsOfGroup(ctx context.Context, group string) ([]string, erro
 	return slices.Sorted(maps.Keys(names)), nil
 }
 
-// timeSpans serves QUERY_CONSUME_TIME_SPAN: when the first and the last message of each queue were stored, and how far behind a group is.
+// timeSpans serves QUERY_CONSUME_TIME_SPAN: the store times of each queue's first and last message, and a group's lag
+// in time.
 func timeSpans(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	topic, group := fields.String("topic"), fields.String("group")
@@ -294,7 +300,7 @@ func timeSpans(ctx context.Context, r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(remoting.TimeSpans{Spans: spans}), nil)
 }
 
-// queuesOn visits a topic's queues on a shard. Name is what the client calls the topic.
+// queuesOn visits a topic's queues on a shard. name is the client's name for the topic.
 func queuesOn(t *image.Topic, s *image.Shard, name string, visit func(remoting.MessageQueue, message.Queue)) {
 	if !controller.ServedOn(t, s) {
 		return
@@ -305,7 +311,7 @@ func queuesOn(t *image.Topic, s *image.Shard, name string, visit func(remoting.M
 	}
 }
 
-// storeTime is when the message at an offset was stored, in ms; 0 if it is not there.
+// storeTime returns the store time of the message at an offset, in ms, or 0 if there is none.
 func storeTime(store *rocketcore.Store, q message.Queue, offset message.Offset) int64 {
 	if offset < 0 {
 		return 0
@@ -317,7 +323,7 @@ func storeTime(store *rocketcore.Store, q message.Queue, offset message.Offset) 
 	return got.Batches[0].Time
 }
 
-// groupOffsets returns the offsets that a group has committed, all before the call included.
+// groupOffsets returns a group's committed offsets, including every commit made before the call.
 func (f *Front) groupOffsets(ctx context.Context, group string) (map[message.Queue]int64, error) {
 	store, err := f.offsetsOf(group)
 	if err != nil {
@@ -326,7 +332,7 @@ func (f *Front) groupOffsets(ctx context.Context, group string) (map[message.Que
 	return store.all(ctx, group)
 }
 
-// topicsWith returns the topics of queues in which a group has committed offsets, by name, without those that were deleted since.
+// topicsWith returns the topics of the given queues, sorted by name and excluding deleted topics.
 func topicsWith(img *image.Image, offsets map[message.Queue]int64) []*image.Topic {
 	found := map[string]*image.Topic{}
 	for q := range offsets {

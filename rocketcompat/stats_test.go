@@ -18,18 +18,19 @@ func commitOffset(t testing.TB, c *testClient, group, topic string, queue int, o
 
 func queryOffsetOf(t testing.TB, c *testClient, group, topic string, queue int) int64 {
 	t.Helper()
-	answer := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).Field("topic", topic).
+	response := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).Field("topic", topic).
 		IntField("queueId", int64(queue)).Field("setZeroIfNotFound", "false"))
-	wantCode(t, answer, remoting.Success)
-	return number(t, answer, "offset")
+	wantCode(t, response, remoting.Success)
+	return number(t, response, "offset")
 }
 
 var shownRates = regexp.MustCompile(`"(consumeTps|topicPutTps)":[^,}]+`)
 
-// withoutRates is an answer as it is before shownRates are taken, ten seconds after the node's start: a busy machine may be there.
+// withoutRates zeroes the rates in a response. They become non-zero ten seconds after startup, which a busy machine can
+// reach.
 func withoutRates(body []byte) string { return shownRates.ReplaceAllString(string(body), `"$1":0.0`) }
 
-// What tools ask about topics, groups and how far one is in the other.
+// Checks the topic, group and progress statistics that tools query.
 func TestStats(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 2)
@@ -59,7 +60,7 @@ func TestStats(t *testing.T) {
 	for _, test := range []struct {
 		request *remoting.Command
 		code    remoting.ResponseCode
-		body    string // its beginning
+		body    string // expected prefix
 	}{
 		{ask(remoting.GetTopicStatsInfo, with("topic", "T")), remoting.Success, fmt.Sprintf(`{"offsetTable":{%s:{"lastUpdateTimestamp":%d,"maxOffset":5,"minOffset":0},`+
 			`%s:{"lastUpdateTimestamp":0,"maxOffset":0,"minOffset":0}},"topicPutTps":0.0}`, q0, times[4], q1)},
@@ -89,21 +90,21 @@ func TestStats(t *testing.T) {
 			`"offsetTable":{"T@clone":{"0":3},"T@g":{"0":3},"T@h":{"0":2},"U@g":{"0":0}}}`},
 		{ask(remoting.GetAllProducerInfo), remoting.Success, `{"data":{"pg":[{"clientId":"a@1","language":"GO","lastUpdateTimestamp":`},
 	} {
-		answer := c.call(test.request)
+		response := c.call(test.request)
 		code := remoting.RequestCode(test.request.Code)
-		if got := remoting.ResponseCode(answer.Code); got != test.code {
-			t.Errorf("%v: %v %s, want %v", code, got, answer.Remark, test.code)
-		} else if !strings.HasPrefix(withoutRates(answer.Body), test.body) {
-			t.Errorf("%v: %s, want %s", code, answer.Body, test.body)
+		if got := remoting.ResponseCode(response.Code); got != test.code {
+			t.Errorf("%v: %v %s, want %v", code, got, response.Remark, test.code)
+		} else if !strings.HasPrefix(withoutRates(response.Body), test.body) {
+			t.Errorf("%v: %s, want %s", code, response.Body, test.body)
 		}
 	}
 	if got := queryOffsetOf(t, c, "clone", "T", 0); got != 3 {
 		t.Errorf("the clone is at %d", got)
 	}
 	earliest := func(queue string) int64 {
-		answer := c.call(ask(remoting.GetEarliestMessageStoreTime, with("topic", "T"), with("queueId", queue)))
-		wantCode(t, answer, remoting.Success)
-		return number(t, answer, "timestamp")
+		response := c.call(ask(remoting.GetEarliestMessageStoreTime, with("topic", "T"), with("queueId", queue)))
+		wantCode(t, response, remoting.Success)
+		return number(t, response, "timestamp")
 	}
 	if got := earliest("0"); got != times[0] {
 		t.Errorf("the first message is of %d, want %d", got, times[0])
@@ -113,7 +114,8 @@ func TestStats(t *testing.T) {
 	}
 }
 
-// A Java client of today hangs when it is told of resets while it works. It learns of one from its pull, also from one that waits.
+// Current Java clients hang if they are sent reset requests while consuming. They learn of a reset from their pulls,
+// including held ones.
 func TestResetWhileAPullWaits(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -124,13 +126,13 @@ func TestResetWhileAPullWaits(t *testing.T) {
 	heartbeat := heartbeatRequest("a@1", "cg", "*")
 	heartbeat.Language, heartbeat.Version = remoting.LanguageJava, 513 // V5_5_0
 	wantCode(t, member.call(heartbeat), remoting.Success)
-	member.awaitPush() // of itself
+	member.awaitPush() // notification of its own join
 	pulling := member.start(pullRequest("T", 0, 3, with("sysFlag", "6"), with("suspendTimeoutMillis", "60000")))
 	wantCode(t, other.call(remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "cg").
 		Field("timestamp", "0").Field("isForce", "true")), remoting.Success)
-	answer := member.answer(pulling)
-	if wantCode(t, answer, remoting.PullOffsetMoved); answer.Remark != "OFFSET_RESET" || number(t, answer, "nextBeginOffset") != 0 {
-		t.Errorf("the pull is answered %+v", answer)
+	response := member.answer(pulling)
+	if wantCode(t, response, remoting.PullOffsetMoved); response.Remark != "OFFSET_RESET" || number(t, response, "nextBeginOffset") != 0 {
+		t.Errorf("the pull is answered %+v", response)
 	}
 	wantCode(t, other.call(heartbeatRequest("b@2", "cg", "*")), remoting.Success)
 	if told := member.awaitPush(); remoting.RequestCode(told.Code) != remoting.NotifyConsumerIDsChanged {
@@ -138,7 +140,7 @@ func TestResetWhileAPullWaits(t *testing.T) {
 	}
 }
 
-// A group whose progress is reset goes on from there, whatever its members commit before they have heard of it.
+// After a reset, a group continues from the new offset, whatever its members commit before they learn of it.
 func TestResetOffset(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 2)
@@ -154,13 +156,13 @@ func TestResetOffset(t *testing.T) {
 	wantCode(t, reset(), remoting.SubscriptionGroupNotExist)
 	wantCode(t, reset(with("topic", "none")), remoting.TopicNotExist)
 	wantCode(t, c.call(heartbeatRequest("a@1", "cg", "*")), remoting.Success)
-	c.awaitPush() // of itself
+	c.awaitPush() // notification of its own join
 	commitOffset(t, c, "cg", "T", 0, 8)
-	answer := reset()
-	wantCode(t, answer, remoting.Success)
+	response := reset()
+	wantCode(t, response, remoting.Success)
 	want := `{"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:0,{"brokerName":"broker-a","queueId":1,"topic":"T"}:0}}`
-	if string(answer.Body) != want {
-		t.Errorf("offsets are %s", answer.Body)
+	if string(response.Body) != want {
+		t.Errorf("offsets are %s", response.Body)
 	}
 	told := c.awaitPush()
 	if remoting.RequestCode(told.Code) != remoting.ResetConsumerClientOffset || field(t, told, "group") != "cg" || string(told.Body) != want {
@@ -171,10 +173,10 @@ func TestResetOffset(t *testing.T) {
 	if got := queryOffsetOf(t, tool, "cg", "T", 0); got != 0 {
 		t.Errorf("progress is %d after it was reset to 0", got)
 	}
-	answer = c.call(pullRequest("T", 0, 9))
-	wantCode(t, answer, remoting.PullOffsetMoved)
-	if answer.Remark != "OFFSET_RESET" || number(t, answer, "nextBeginOffset") != 0 {
-		t.Errorf("the pull is answered %+v", answer)
+	response = c.call(pullRequest("T", 0, 9))
+	wantCode(t, response, remoting.PullOffsetMoved)
+	if response.Remark != "OFFSET_RESET" || number(t, response, "nextBeginOffset") != 0 {
+		t.Errorf("the pull is answered %+v", response)
 	}
 	commitOffset(t, c, "cg", "T", 0, 0)
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.Success)
@@ -201,7 +203,7 @@ func TestResetOffset(t *testing.T) {
 	}
 }
 
-// What only a client knows the broker asks it, and passes the answer on as it came.
+// The broker relays requests for client state to the client, and returns its response unchanged.
 func TestClientsAreAsked(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -211,22 +213,22 @@ func TestClientsAreAsked(t *testing.T) {
 	info := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "cg").Field("clientId", "a@1").Field("jstackEnable", "true")
 	status := remoting.NewRequest(remoting.InvokeBrokerToGetConsumerStatus).Field("topic", "T").Field("group", "cg")
 	for _, test := range []struct {
-		request       *remoting.Command
-		asked         remoting.RequestCode
-		answer, relay string
+		request         *remoting.Command
+		relayed         remoting.RequestCode
+		response, relay string
 	}{
 		{info, remoting.GetConsumerRunningInfo, `{mqTable:{{"a":1}:2}, "x" : 1}`, `{mqTable:{{"a":1}:2}, "x" : 1}`},
 		{status, remoting.GetConsumerStatusFromClient, `{"messageQueueTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:7}}`,
 			`{"consumerTable":{"a@1":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:7}},"messageQueueTable":{}}`},
 	} {
 		asking := tool.start(test.request)
-		asked := c.awaitPush()
-		if remoting.RequestCode(asked.Code) != test.asked || asked.IsOneWay() {
-			t.Errorf("the client is asked %+v", asked)
+		relayed := c.awaitPush()
+		if remoting.RequestCode(relayed.Code) != test.relayed || relayed.IsOneWay() {
+			t.Errorf("the client is asked %+v", relayed)
 		}
-		answer := asked.Answer(remoting.Success, "")
-		answer.Body = []byte(test.answer)
-		c.reply(answer)
+		response := relayed.Answer(remoting.Success, "")
+		response.Body = []byte(test.response)
+		c.reply(response)
 		got := tool.answer(asking)
 		wantCode(t, got, remoting.Success)
 		if string(got.Body) != test.relay {
@@ -235,17 +237,17 @@ func TestClientsAreAsked(t *testing.T) {
 	}
 	sent := tool.call(sendV2("T", 0, "consume me", ""))
 	directly := remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").Field("clientId", "a@1").
-		Field("msgId", field(t, sent, "msgId")) // tools don't say on which broker the message is
+		Field("msgId", field(t, sent, "msgId")) // tools omit the message's broker
 	asking := tool.start(directly)
-	asked := c.awaitPush()
-	if m, _, err := remoting.DecodeMessage(asked.Body); err != nil || string(m.Body) != "consume me" || field(t, asked, "brokerName") != "broker-a" {
-		t.Errorf("the client is asked %+v", asked)
+	relayed := c.awaitPush()
+	if m, _, err := remoting.DecodeMessage(relayed.Body); err != nil || string(m.Body) != "consume me" || field(t, relayed, "brokerName") != "broker-a" {
+		t.Errorf("the client is asked %+v", relayed)
 	}
-	verdict := asked.Answer(remoting.Success, "")
+	verdict := relayed.Answer(remoting.Success, "")
 	verdict.Body = []byte(`{"consumeResult":"CR_SUCCESS"}`)
 	c.reply(verdict)
-	if answer := tool.answer(asking); string(answer.Body) != string(verdict.Body) {
-		t.Errorf("the answer is %+v", answer)
+	if response := tool.answer(asking); string(response.Body) != string(verdict.Body) {
+		t.Errorf("the answer is %+v", response)
 	}
 	wantCode(t, tool.call(remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").Field("clientId", "a@1").
 		Field("msgId", "no id")), remoting.InvalidParameter)

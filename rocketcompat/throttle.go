@@ -10,13 +10,15 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// RocketMQ's clients can't be told to wait, and would take an error for a broken broker. So answers are held back from a client that takes more than its
-// user's quotas allow. Quotas by client id are not theirs, whose ids have an address and a process in them.
+// The RocketMQ protocol has no throttle time, and clients treat an error as a broker failure. Responses are therefore
+// delayed when a client exceeds its user's quotas. Client id quotas do not apply, because RocketMQ client ids contain
+// an address and a process id.
 
-// maxHoldBack is how late an answer may be. Clients give up after three seconds, and would then send a message again that is stored already.
+// maxHoldBack is the maximum response delay. Clients time out after three seconds and would then resend a message that
+// is already stored.
 const maxHoldBack = 2 * time.Second
 
-// limited starts a request under the quotas of its user.
+// throttled starts a request under the quotas of its user.
 func (r *request) limited(e entry) remoting.Answer {
 	f := r.front
 	if f.quotas == nil || !f.cluster.Image().HasQuotas() {
@@ -39,7 +41,7 @@ func (r *request) limited(e entry) remoting.Answer {
 		if reads && c != nil {
 			wait = max(wait, r.take(controller.ConsumerByteRate, float64(len(c.Body))))
 		}
-		if code != remoting.PopMessage { // the time for which its messages are invisible runs already; the next pop waits
+		if code != remoting.PopMessage { // a pop's leases are already running, so the next pop is delayed instead
 			r.holdBack(ctx, min(wait, patience-time.Since(began)))
 		}
 	})
@@ -49,7 +51,7 @@ func (r *request) take(limit string, amount float64) time.Duration {
 	return r.front.quotas.Take(r.front.cluster.Image(), quota.Client{User: strings.TrimPrefix(r.principal, "User:"), NoID: true}, limit, amount)
 }
 
-// takeAhead counts the bytes that a request sends, or the queues that it creates or deletes.
+// takeAhead charges the bytes that a request sends, or the queues that it creates or deletes.
 func (r *request) takeAhead() time.Duration {
 	queues := func() int {
 		name, _ := r.Fields.Get("topic")
@@ -61,7 +63,7 @@ func (r *request) takeAhead() time.Duration {
 	switch remoting.RequestCode(r.Code) {
 	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessage, remoting.SendReplyMessageV2:
 		bytes := len(r.Body)
-		for _, field := range r.Fields { // the message's properties are among them
+		for _, field := range r.Fields { // includes the message's properties
 			bytes += len(field.Value)
 		}
 		return r.take(controller.ProducerByteRate, float64(bytes))
@@ -74,7 +76,7 @@ func (r *request) takeAhead() time.Duration {
 	return 0
 }
 
-// patience is how long the client waits for the answer without taking it for an error.
+// maxDelay returns how long a response can be delayed before the client treats it as an error.
 func (r *request) patience() time.Duration {
 	fields, polls := r.Reader(), int64(0)
 	switch remoting.RequestCode(r.Code) {
@@ -91,11 +93,11 @@ func (r *request) patience() time.Duration {
 	return time.Duration(min(polls, quota.MaxWait.Milliseconds())) * time.Millisecond
 }
 
-// popNothing answers a pop after a while, as if there were no messages.
+// popNothing responds to a pop after a delay, as if there were no messages.
 func (r *request) popNothing(wait time.Duration) remoting.Answer {
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
 		r.holdBack(ctx, wait)
-		return r.Answer(remoting.PollingTimeout, "the user has used up its consumer_byte_rate").
+		return r.Answer(remoting.PollingTimeout, "the user has exceeded the consumer_byte_rate quota").
 			IntField("popTime", 0).IntField("invisibleTime", 0).IntField("reviveQid", 0).IntField("restNum", 0)
 	})
 }
@@ -104,7 +106,7 @@ func (r *request) holdBack(ctx context.Context, wait time.Duration) {
 	if wait <= 0 {
 		return
 	}
-	r.Asked += wait // it is no slow request
+	r.Asked += wait // throttling does not count toward the slow request threshold
 	select {
 	case <-time.After(wait):
 	case <-r.conn.Draining():

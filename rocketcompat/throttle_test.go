@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// withImage is a cluster of which only the metadata is asked for.
+// withImage is a Cluster that provides only metadata.
 type withImage struct {
 	Cluster
 	img *image.Image
@@ -21,12 +21,13 @@ type withImage struct {
 
 func (c withImage) Image() *image.Image { return c.img }
 
-// lasting is a connection whose listener does not close.
+// openConnection is a connection whose listener never drains.
 type lasting struct{ Connection }
 
 func (lasting) Draining() <-chan struct{} { return nil }
 
-// TestQuotasSlowClients: answers come late, and never so late that the client has given up. Each limit is 100 a second, and ten seconds' worth is free.
+// TestQuotasSlowClients checks that responses are delayed, but never beyond the client's timeout. Each quota is 100 per
+// second, with a burst of ten seconds.
 func TestQuotasSlowClients(t *testing.T) {
 	send := func(bytes int) *remoting.Command {
 		return &remoting.Command{Code: int32(remoting.SendMessageV2), Body: make([]byte, bytes)}

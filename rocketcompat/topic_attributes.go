@@ -8,26 +8,27 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// RocketMQ's tools say how a topic shall be by attributes (class TopicAttributes): -a +message.type=FIFO. Those that are a config here, too,
-// set it; a node does without the others, so of them only what it does in any case is taken.
+// RocketMQ's tools configure a topic through attributes (class TopicAttributes), as in -a +message.type=FIFO. An
+// attribute with a matching duolog config sets that config. For the others, only the value that describes duolog's
+// fixed behavior is accepted.
 
-// attribute is one of RocketMQ's that is no config, or that has other words for its values.
+// attribute is a RocketMQ attribute that has no duolog config, or whose values have different names.
 type attribute struct {
-	config string            // that it sets; "": none
-	words  map[string]string // the config's value for each of its own that can be had; not changed if there is no config
-	others string            // why all others can't
+	config string            // the config that it sets; "" if none
+	words  map[string]string // maps each supported value to the config's value; the mapped value is unused without a config
+	others string            // error message for unsupported values
 }
 
 var attributes = map[string]attribute{
-	image.CleanupPolicy: {image.CleanupPolicy, map[string]string{"DELETE": image.DeletePolicy, "COMPACTION": image.CompactPolicy}, "only DELETE and COMPACTION are possible"},
+	image.CleanupPolicy: {image.CleanupPolicy, map[string]string{"DELETE": image.DeletePolicy, "COMPACTION": image.CompactPolicy}, "only DELETE and COMPACTION are supported"},
 	image.MessageType: {image.MessageType, map[string]string{
 		image.NormalMessages: image.NormalMessages, image.FIFOMessages: image.FIFOMessages, image.DelayMessages: image.DelayMessages,
 		image.TransactionMessages: image.TransactionMessages, image.MixedMessages: image.MixedMessages, image.UnspecifiedMessages: image.UnspecifiedMessages,
 		image.PriorityMessages: image.PriorityMessages,
-	}, "NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, MIXED and UNSPECIFIED are possible; " + noLiteTopics},
-	"queue.type":            {"", map[string]string{"SimpleCQ": ""}, "a topic's queues have one index, which describes batches, too; only SimpleCQ is possible"},
-	"reserve.time":          {"", map[string]string{"-1": ""}, "tiered storage is not served; " + image.RetentionMs + " says how long messages are kept, and only -1 is possible"},
-	"lite.topic.expiration": {"", map[string]string{"-1": ""}, "lite topics are not served; only -1 is possible"},
+	}, "NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, MIXED and UNSPECIFIED are supported; " + noLiteTopics},
+	"queue.type":            {"", map[string]string{"SimpleCQ": ""}, "queues have a single index format, which also covers batches; only SimpleCQ is supported"},
+	"reserve.time":          {"", map[string]string{"-1": ""}, "tiered storage is not supported; " + image.RetentionMs + " controls retention, and only -1 is accepted"},
+	"lite.topic.expiration": {"", map[string]string{"-1": ""}, "lite topics are not supported; only -1 is accepted"},
 }
 
 // attributeChanges translates changes of attributes ("+name": value, "-name") to changes of an existing topic's configs and to a new topic's
@@ -35,22 +36,22 @@ var attributes = map[string]attribute{
 func attributeChanges(changes map[string]string) (ops []controller.ConfigOp, configs []controller.Config, err error) {
 	for change, value := range changes {
 		if len(change) < 2 || change[0] != '+' && change[0] != '-' {
-			return nil, nil, refuse(remoting.InvalidParameter, "attribute %q: a change begins with + or -", clip(change))
+			return nil, nil, refuse(remoting.InvalidParameter, "attribute %q: a change must begin with + or -", clip(change))
 		}
 		name, value := change[1:], strings.TrimSpace(value)
 		known, special := attributes[name]
 		word, possible := known.words[value]
 		switch {
 		case special && known.config == "" && change[0] == '-':
-			continue // it is not set
+			continue // it is never set
 		case change[0] == '-':
 			ops = append(ops, controller.ConfigOp{Name: name, Op: controller.OpDelete})
 			continue
-		case !special, known.config != "" && value == strings.ToLower(value): // the config's own words
+		case !special, known.config != "" && value == strings.ToLower(value): // already a value of the duolog config
 		case !possible:
 			return nil, nil, refuse(remoting.InvalidParameter, "attribute %s=%s: %s", name, clip(value), known.others)
 		case known.config == "":
-			continue // it is so in any case
+			continue // this is the fixed behavior
 		default:
 			value = word
 		}
@@ -60,7 +61,8 @@ func attributeChanges(changes map[string]string) (ops []controller.ConfigOp, con
 	return ops, configs, nil
 }
 
-// shownAttributes are what RocketMQ's tools are told of a topic: the kind of its messages, which they ask for, and whether it is compacted.
+// shownAttributes returns the topic attributes reported to RocketMQ's tools: the message type, which they require, and
+// whether the topic is compacted.
 func shownAttributes(t *image.Topic) map[string]string {
 	settings := t.Settings(image.DefaultSettings())
 	shown := map[string]string{image.MessageType: settings.MessageType}

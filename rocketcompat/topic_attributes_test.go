@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-// TestAttributes: what RocketMQ's tools say of a topic sets a config, is so in any case, or is refused in a sentence.
+// TestAttributes checks that a topic attribute sets a config, is accepted as the fixed behavior, or is rejected with an
+// explanation.
 func TestAttributes(t *testing.T) {
-	for _, tc := range []struct{ change, value, sets, refused string }{
+	for _, tc := range []struct{ change, value, sets, rejected string }{
 		{"+message.type", "FIFO", "message.type=FIFO", ""},
 		{"+message.type", "UNSPECIFIED", "message.type=UNSPECIFIED", ""},
 		{"+message.type", "PRIORITY", "message.type=PRIORITY", ""},
@@ -24,7 +25,7 @@ func TestAttributes(t *testing.T) {
 		{"+queue.type", "BatchCQ", "", "only SimpleCQ"},
 		{"+reserve.time", "-1", "", ""},
 		{"+reserve.time", "72", "", "retention.ms"},
-		{"+lite.topic.expiration", "30", "", "lite topics are not served"},
+		{"+lite.topic.expiration", "30", "", "lite topics are not supported"},
 		{"+retention.ms", "60000", "retention.ms=60000", ""},
 		{"message.type", "FIFO", "", "begins with + or -"},
 	} {
@@ -35,7 +36,7 @@ func TestAttributes(t *testing.T) {
 				sets = op.Name + "=" + *op.Value
 			}
 		}
-		if refused := err != nil; sets != tc.sets || refused != (tc.refused != "") || refused && !strings.Contains(err.Error(), tc.refused) {
+		if rejected := err != nil; sets != tc.sets || rejected != (tc.rejected != "") || rejected && !strings.Contains(err.Error(), tc.rejected) {
 			t.Errorf("%s=%s sets %q, %v", tc.change, tc.value, sets, err)
 		}
 		if created := len(configs) == 1; created != strings.Contains(tc.sets, "=") {

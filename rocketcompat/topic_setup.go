@@ -9,8 +9,9 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Tools create and change topics and groups broker by broker: to do it in the whole cluster, they send the request to each broker. So a request holds
-// for the broker that gets it, and a topic is gone when the last broker has deleted it.
+// Tools create and change topics and groups one broker at a time; for a cluster-wide change they send the request to
+// every broker. A request therefore applies to the broker that receives it, and a topic is deleted when the last broker
+// deletes it.
 
 // createTopic serves UPDATE_AND_CREATE_TOPIC (class AdminBrokerProcessor): it creates a topic, or changes it.
 func createTopic(ctx context.Context, r *request) *remoting.Command {
@@ -31,7 +32,7 @@ func createTopic(ctx context.Context, r *request) *remoting.Command {
 	return r.done(r.front.setTopic(ctx, r.via(), setup))
 }
 
-// createTopics serves UPDATE_AND_CREATE_TOPIC_LIST. It stops at the first that is refused.
+// createTopics serves UPDATE_AND_CREATE_TOPIC_LIST. It stops at the first topic that is rejected.
 func createTopics(ctx context.Context, r *request) *remoting.Command {
 	var list remoting.TopicConfigList
 	if err := remoting.DecodeBody(r.Body, &list); err != nil {
@@ -49,17 +50,18 @@ func createTopics(ctx context.Context, r *request) *remoting.Command {
 	return r.ok()
 }
 
-// topicSetup is what a request says of a topic.
+// topicSetup is the topic configuration in a request.
 type topicSetup struct {
 	Name                    string
 	ReadQueues, WriteQueues int32
 	Perm                    int32
 	Order                   bool
-	// Attributes are changes: "+name=value" sets, "-name" removes (class AttributeParser). They hold for the topic as a whole.
+	// Attributes are changes: "+name=value" sets and "-name" removes (class AttributeParser). They apply to the topic
+	// on all brokers.
 	Attributes map[string]string
 }
 
-// addressed returns the broker that a tool sends a request to, which is the one whose port it uses; nil if the port is no broker's own.
+// addressed returns the broker whose port a tool connected to, or nil if the port is not dedicated to a broker.
 func (f *Front) addressed(img *image.Image, via Endpoint) *image.Shard {
 	s, ok := img.Shard(via.Shard)
 	if !ok || img.ShardCount() == 1 {
@@ -68,10 +70,11 @@ func (f *Front) addressed(img *image.Image, via Endpoint) *image.Shard {
 	return s
 }
 
-// perBrokerServed says whether all nodes of the cluster can keep what is set on one broker alone.
+// perBrokerServed reports whether all nodes of the cluster support per-broker settings.
 func (f *Front) perBrokerServed() bool { return controller.PerBroker(f.cluster.Image()) }
 
-// addressedName is the name of that broker, "" where brokers can't differ yet because older nodes run.
+// addressedName returns the name of the addressed broker, or "" if there is none or older nodes do not support
+// per-broker settings.
 func (f *Front) addressedName(img *image.Image, via Endpoint) string {
 	if s := f.addressed(img, via); s != nil && controller.PerBroker(img) {
 		return s.Name
@@ -79,11 +82,11 @@ func (f *Front) addressedName(img *image.Image, via Endpoint) string {
 	return ""
 }
 
-// perBroker turns a number of queues per broker, which is how RocketMQ counts, into the number that a topic needs to have
-// so many on every shard.
+// perBroker converts RocketMQ's queue count per broker to the total that gives a topic that many queues on every shard.
 func perBroker(img *image.Image, queues int32) int32 { return queues * int32(max(img.ShardCount(), 1)) }
 
-// lacking is how many queues a topic lacks for so many on every shard. Some may have come after it.
+// missingQueues returns how many queues a topic needs to reach the given count on every shard. Shards may have been
+// added after the topic was created.
 func lacking(img *image.Image, t *image.Topic, queues int32) (n int32) {
 	for s := range img.Shards() {
 		n += max(queues-int32(len(t.OnShard(s.ID))), 0)
@@ -91,8 +94,7 @@ func lacking(img *image.Image, t *image.Topic, queues int32) (n int32) {
 	return n
 }
 
-// setTopic creates a topic or changes it, on the broker that gets the request. Queues are added where there are too few; where
-// there are more, only so many are shown.
+// setTopic creates or updates a topic on the target broker. Missing queues are added, and surplus queues are hidden.
 func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error {
 	if err := t.check(); err != nil {
 		return err
@@ -106,7 +108,7 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 	img := f.cluster.Image()
 	broker, queues := f.addressedName(img, via), max(t.ReadQueues, t.WriteQueues)
 	have, ok := img.Resolve(t.Name)
-	if !ok && image.GroupTopic(t.Name) { // operators make these before the group first needs them; every broker has to have them
+	if !ok && image.GroupTopic(t.Name) { // operators may create group topics in advance; they must exist on every broker
 		_, group, _ := strings.Cut(t.Name[1:], "%")
 		if err := checkGroup(group); err != nil {
 			return err
@@ -117,7 +119,7 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 		ok = true
 	}
 	if ok && have.Name == image.OffsetsTopic {
-		return refuse(remoting.InvalidParameter, "topic %q is a system topic and can't be changed", t.Name)
+		return refuse(remoting.InvalidParameter, "topic %q is a system topic and cannot be changed", t.Name)
 	}
 	if !ok {
 		wanted := controller.NewTopic{Name: t.Name, Queues: queues, Replicas: -1, Broker: broker, Configs: append(configs, newConfigs(t.shapeConfigs(queues))...)}
@@ -127,7 +129,7 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 		if have, err = controller.EnsureTopic(ctx, f.cluster, wanted, image.ByRocketMQ); err != nil {
 			return err
 		}
-		ops = nil // and go on: at the same moment somebody may have created it on another broker
+		ops = nil // continue: it may have been created concurrently on another broker
 	}
 	if have, err = f.grow(ctx, img, have, queues, broker); err != nil {
 		return err
@@ -146,16 +148,16 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 func (t *topicSetup) check() error {
 	const most = controller.MaxQueuesPerCommand
 	if t.WriteQueues < 0 || t.WriteQueues > most || t.ReadQueues < 0 || t.ReadQueues > most || t.ReadQueues+t.WriteQueues == 0 {
-		return refuse(remoting.InvalidParameter, "topic %q: %d read and %d write queues, there can be 0 to %d, and not 0 of both",
+		return refuse(remoting.InvalidParameter, "topic %q: invalid queue counts (%d read, %d write); each must be 0 to %d, and at least one must be positive",
 			clip(t.Name), t.ReadQueues, t.WriteQueues, most)
 	}
 	if t.Perm < 0 || t.Perm > remoting.PermRead|remoting.PermWrite|remoting.PermInherit {
-		return refuse(remoting.InvalidParameter, "topic %q: there is no permission %d, only 4 (read), 2 (write) and 6 (both)", clip(t.Name), t.Perm)
+		return refuse(remoting.InvalidParameter, "topic %q: invalid permission %d; use 4 (read), 2 (write) or 6 (both)", clip(t.Name), t.Perm)
 	}
 	return nil
 }
 
-// grow adds the queues that a topic lacks on a broker, or on each if that is "".
+// grow adds a topic's missing queues on one broker, or on every broker if broker is "".
 func (f *Front) grow(ctx context.Context, img *image.Image, t *image.Topic, queues int32, broker string) (*image.Topic, error) {
 	if s, ok := img.ShardByName(broker); ok {
 		if int(queues) <= len(t.OnShard(s.ID)) {

@@ -10,10 +10,10 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// shape is how RocketMQ's clients see a topic on one broker (class TopicConfig). Queues are never taken away: fewer are
-// shown, so that what is in the others can be read to its end, and Kafka's clients keep their partitions.
+// shape is a topic's configuration on one broker as RocketMQ clients see it (class TopicConfig). Queues are never
+// removed, only hidden, so that their messages can be drained and Kafka clients keep their partitions.
 type shape struct {
-	read, write int // queues that consumers share, and that producers choose from: the first ones
+	read, write int // number of queues, from id 0, visible to consumers and to producers
 	perm        int
 	order       bool
 }
@@ -38,7 +38,7 @@ func configOn(t *image.Topic, name, broker string) string {
 	return value
 }
 
-// shown is how many of the n queues on a shard a config shows.
+// shown returns how many of the n queues on a shard a config leaves visible.
 func shown(t *image.Topic, config string, s *image.Shard, n int) int {
 	if limit, err := strconv.Atoi(configOn(t, config, s.Name)); err == nil && limit >= 0 && limit < n {
 		return limit
@@ -46,11 +46,11 @@ func shown(t *image.Topic, config string, s *image.Shard, n int) int {
 	return n
 }
 
-// named is how many queues a request may name, to write or to read.
+// named returns the number of queues that a request may address, for reading or writing.
 func (s shape) named() int { return max(s.read, s.write) }
 
-// shapeConfigs are the configs of a topic that is set up so, on brokers with so many queues. What is as without a config
-// gets none.
+// shapeConfigs returns the topic configs for this setup, on brokers with the given number of queues. Default values are
+// omitted.
 func (t *topicSetup) shapeConfigs(queues int32) map[string]string {
 	configs := map[string]string{}
 	if t.ReadQueues < queues {
@@ -68,7 +68,7 @@ func (t *topicSetup) shapeConfigs(queues int32) map[string]string {
 	return configs
 }
 
-// shapeOps changes a topic to this setup on one broker or, if that is "", on all of them.
+// shapeOps returns the config changes that apply this setup on one broker, or on all if broker is "".
 func (t *topicSetup) shapeOps(img *image.Image, have *image.Topic, broker string) (ops []controller.ConfigOp) {
 	queues := int32((len(have.Queues) + img.ShardCount() - 1) / max(img.ShardCount(), 1))
 	if s, ok := img.ShardByName(broker); ok {
@@ -78,7 +78,7 @@ func (t *topicSetup) shapeOps(img *image.Image, have *image.Topic, broker string
 	for _, name := range []string{controller.ReadQueues, controller.WriteQueues, controller.Perm, controller.Order} {
 		value, wanted := configs[name]
 		before, set := controller.ConfigOn(have.Configs, name, broker)
-		if !wanted && broker != "" { // over what is set for all
+		if !wanted && broker != "" { // override the value that is set for all brokers
 			def, _ := controller.TopicConfig(name)
 			value, wanted = def.Default, set
 		}
@@ -95,7 +95,7 @@ func (t *topicSetup) shapeOps(img *image.Image, have *image.Topic, broker string
 	return ops
 }
 
-// ownConfigs takes away what is set for single brokers by a config's name.
+// ownConfigs returns the operations that delete all per-broker overrides of a config.
 func ownConfigs(img *image.Image, configs map[string]string, name string) (ops []controller.ConfigOp) {
 	for s := range img.Shards() {
 		own := controller.OnBroker(name, s.Name)
@@ -106,7 +106,7 @@ func ownConfigs(img *image.Image, configs map[string]string, name string) (ops [
 	return ops
 }
 
-// newConfigs are configs as a new topic takes them, in order.
+// newConfigs converts configs to the sorted list used to create a topic.
 func newConfigs(configs map[string]string) (list []controller.Config) {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		value := configs[name]

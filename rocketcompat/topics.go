@@ -27,7 +27,7 @@ func topicsByCluster(r *request) *remoting.Command {
 	return r.body(remoting.EncodeTopicList(topics, ""), nil)
 }
 
-// topicNames lists every topic that RocketMQ clients can name.
+// topicNames lists every topic that has a valid RocketMQ name.
 func (f *Front) topicNames() []string {
 	var names []string
 	for t := range f.cluster.Image().Topics() {
@@ -38,7 +38,7 @@ func (f *Front) topicNames() []string {
 	return names
 }
 
-// systemTopics serves GET_SYSTEM_TOPIC_LIST_FROM_NS. Tools go on to the broker whose address is in the answer.
+// systemTopics serves GET_SYSTEM_TOPIC_LIST_FROM_NS. Tools then query the broker whose address is in the response.
 func systemTopics(r *request) *remoting.Command {
 	address := ""
 	if brokers := r.front.brokers(r.via()).Brokers; len(brokers) > 0 {
@@ -52,8 +52,8 @@ func brokerSystemTopics(r *request) *remoting.Command {
 	return r.body(remoting.EncodeTopicList(r.front.systemTopicNames(false), ""), nil)
 }
 
-// systemTopicNames lists the topics that the broker creates for itself. A name server adds the names of the cluster and its brokers, which
-// upstream takes for topics.
+// systemTopicNames lists the broker's system topics. For a name server it adds the names of the cluster and its
+// brokers, which are topics in Apache RocketMQ.
 func (f *Front) systemTopicNames(withNames bool) []string {
 	img := f.cluster.Image()
 	names := []string{templateTopic}
@@ -72,7 +72,7 @@ func (f *Front) systemTopicNames(withNames bool) []string {
 	return slices.Compact(names)
 }
 
-// showTopicConfig serves GET_TOPIC_CONFIG: how a topic is set up on the broker that is asked.
+// showTopicConfig serves GET_TOPIC_CONFIG: a topic's configuration on the target broker.
 func showTopicConfig(r *request) *remoting.Command {
 	fields := r.Reader()
 	name := fields.String("topic")
@@ -94,8 +94,8 @@ func showTopicConfig(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(topicConfig(t, s, name)), nil)
 }
 
-// topicConfigs serves GET_ALL_TOPIC_CONFIG: every topic that has queues on the broker that is asked. The field that announces further pages is left
-// out: this is all.
+// topicConfigs serves GET_ALL_TOPIC_CONFIG: every topic that has queues on the target broker. The response is never
+// paged, so the paging field is omitted.
 func topicConfigs(r *request) *remoting.Command {
 	img := r.front.cluster.Image()
 	s, err := r.front.shard(img, r.via(), "")
@@ -111,7 +111,7 @@ func topicConfigs(r *request) *remoting.Command {
 	return r.body(remoting.EncodeBody(table), nil)
 }
 
-// topicConfig shows one topic.
+// topicConfig returns a topic's configuration on a broker.
 func topicConfig(t *image.Topic, s *image.Shard, name string) remoting.TopicConfig {
 	shape := shapeOf(t, s)
 	return remoting.TopicConfig{
@@ -121,15 +121,15 @@ func topicConfig(t *image.Topic, s *image.Shard, name string) remoting.TopicConf
 	}
 }
 
-// forgetRoute serves DELETE_TOPIC_IN_NAMESRV. A name server upstream forgets the route until a broker that has the topic tells it again; here
-// routes are made of what there is.
+// forgetRoute serves DELETE_TOPIC_IN_NAMESRV as a no-op. Apache RocketMQ's name server drops the route until a broker
+// registers the topic again; duolog derives routes from the metadata.
 func forgetRoute(r *request) *remoting.Command {
 	fields := r.Reader()
 	fields.String("topic")
 	return r.done(fields.Err())
 }
 
-// MessageType is what a topic's messages are said to be (message.type); that of new topics if there is none of this name.
+// MessageType returns a topic's message.type, or the default for new topics if the topic does not exist.
 func (f *Front) MessageType(topic string) string {
 	if t, ok := f.resolve(f.cluster.Image(), topic); ok {
 		return f.settingsOf(t).MessageType

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// A topic's queues are hidden and shown again, its permissions hold for RocketMQ's clients, and no queue is lost.
+// A topic's queues can be hidden and shown again without data loss, and its permissions apply to RocketMQ clients.
 func TestTopicShapes(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -73,7 +73,7 @@ func TestTopicShapes(t *testing.T) {
 	}
 }
 
-// KV configs are kept, and those of order topics are in routes; a broker can be closed to producers.
+// KV configs are persisted, order topic configs appear in routes, and a broker can be closed to producers.
 func TestNameServerConfigs(t *testing.T) {
 	disk := vfs.NewMemory()
 	n := openNode(t, disk, nil)
@@ -129,7 +129,7 @@ func TestNameServerConfigs(t *testing.T) {
 	}
 }
 
-// What tools take for the broker's own topics, and who is behind a broker's name.
+// Checks the system topic lists and a broker's member group.
 func TestSystemTopics(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -162,7 +162,8 @@ func TestSystemTopics(t *testing.T) {
 	}
 }
 
-// The Dashboard finds a message by its id only if routes name the first cluster that it was told of. Everybody else gets the cluster's own name.
+// RocketMQ Dashboard finds a message by id only if routes name the first cluster in the cluster list. Other clients get
+// the configured cluster name.
 func TestRoutesOfWhoListedBothNames(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("orders", 1)
@@ -192,7 +193,8 @@ func TestRoutesOfWhoListedBothNames(t *testing.T) {
 	}
 }
 
-// The names of the cluster and of its brokers have routes, may be sent to, and are templates of new topics. Nobody's list has them.
+// The names of the cluster and its brokers have routes, accept sends, and serve as templates for new topics. They
+// appear in no topic list.
 func TestTopicsNamedAfterTheCluster(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -235,14 +237,14 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 	if want := `"clusterAddrTable":{"DefaultCluster":["broker-a"],"duolog":["broker-a"]}`; !strings.Contains(string(info.Body), want) {
 		t.Errorf("the cluster is %s", info.Body)
 	}
-	n.topic("duolog", 3) // somebody's own, from now on
+	n.topic("duolog", 3) // a user topic takes precedence from here on
 	answer = c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "duolog"))
 	if !strings.Contains(string(answer.Body), `"perm":6,"readQueueNums":3,`) {
 		t.Errorf("the route of a topic with the cluster's name is %s", answer.Body)
 	}
 }
 
-// What a client may not set is dropped, what it may is kept, and flags of the server's are not taken.
+// Reserved properties and server flags from a client are dropped, and other properties are kept.
 func TestForgedProperties(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)

@@ -9,23 +9,24 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// traffic has the rates at which messages are written and read. Every ten seconds it samples the ends of queues and the committed offsets of groups,
-// so Kafka clients count, too.
+// traffic tracks produce and consume rates. It samples queue end offsets and committed offsets every ten seconds, so it
+// includes Kafka clients.
 type traffic struct {
-	sent, delivered atomic.Int64 // messages of RocketMQ's clients
+	sent, delivered atomic.Int64 // RocketMQ clients only
 
-	sampling sync.Mutex // held while a sample is taken, before mu: an older sample would look like a reset
+	sampling sync.Mutex // serializes sampling, because a stale sample would look like a reset; acquired before mu
 
 	mu     sync.Mutex // guards the rest
 	rates  *rates[flow]
-	failed map[flow]amount // messages that groups sent back, which nothing else counts by topic
-	// The totals of messages written and read at the start of today and of yesterday, or at the first sample, for tools that show what came today.
+	failed map[flow]amount // messages sent back by groups, which have no other per-topic counter
+	// Totals of messages written and read at the start of today and of yesterday, or at the first sample, for tools
+	// that show daily traffic.
 	today, yesterday map[image.ShardID][2]int64
 	day              int
 }
 
-// flow is what is counted: the messages that are written to a topic (no group) or that a group reads of it, on all topics of the shard if there is no
-// topic; or an event on the shard.
+// flow identifies a counter: the messages written to a topic (no group) or read from it by a group, summed over the
+// shard if there is no topic; or an event on the shard.
 type flow struct {
 	shard image.ShardID
 	topic image.UUID
@@ -33,7 +34,7 @@ type flow struct {
 	event event
 }
 
-// event is what a flow counts other than messages; 0 for messages.
+// event is the kind of event that a flow counts, or 0 for messages.
 type event uint8
 
 const (
@@ -41,15 +42,15 @@ const (
 	pullMissed
 	delayStored
 	delayDelivered
-	groupGot // what RocketMQ's consumers were given, with its bytes
+	groupGot // messages and bytes delivered to RocketMQ consumers
 	groupSentBack
-	appended // this and the following: appends, by how long they took (rocketcore.AppendBounds)
+	appended // first of the append latency buckets (rocketcore.AppendBounds)
 )
 
-// everyGroup stands for what all groups read.
+// everyGroup selects the total for all groups.
 const everyGroup = "*"
 
-// maxFlows bounds the flows whose samples are kept, some 1.5 KiB each.
+// maxFlows limits the sampled flows, which take about 1.5 KiB each.
 const maxFlows = 20_000
 
 func newTraffic() *traffic {
@@ -131,7 +132,7 @@ func (f *Front) sampleTraffic() {
 	t.rates.sample(now.UnixMilli(), counters)
 }
 
-// countSentBack counts a failure under the topic in which the message was first.
+// countSentBack counts a failure under the message's original topic.
 func (f *Front) countSentBack(c *failure) {
 	k := flow{c.shard.ID, image.UUID(c.origin.queue.Topic), c.group, groupSentBack}
 	name, _ := c.message.Property(propertyRetryTopic)
@@ -185,14 +186,14 @@ func (p *pulls) add(messages int, took time.Duration) {
 	}
 }
 
-// perSecond is how many messages came or went in each second of the last minute.
+// perSecond returns a flow's average messages per second over the last minute.
 func (t *traffic) perSecond(k flow) float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.rates.within(k, 0).perSecond()
 }
 
-// spans returns what came or went in the last minute, hour and day; false if that is nothing.
+// spans returns a flow's traffic in the last minute, hour and day, or false if there was none.
 func (t *traffic) spans(k flow) (out [len(windows)]rate, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -202,7 +203,7 @@ func (t *traffic) spans(k flow) (out [len(windows)]rate, ok bool) {
 	return out, t.rates.all[k] != nil
 }
 
-// totals returns how many messages came and went so far, and up to the start of today and of yesterday.
+// totals returns the numbers of messages written and read: now, at the start of today, and at the start of yesterday.
 func (t *traffic) totals(s image.ShardID) (now, today, yesterday [2]int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -214,14 +215,14 @@ func (t *traffic) totals(s image.ShardID) (now, today, yesterday [2]int64) {
 	return now, today, yesterday
 }
 
-// lastMinute is how often something happened in the last minute.
+// lastMinute returns a flow's count for the last minute.
 func (t *traffic) lastMinute(k flow) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.rates.within(k, 0).messages
 }
 
-// written returns all that was ever written to a shard.
+// written returns the total ever written to a shard.
 func (t *traffic) written(s image.ShardID) amount {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// endTransaction serves END_TRANSACTION (class EndTransactionProcessor). Clients send it one-way; rocketmq-client-go's looks
-// like a request that wants an answer, which it drops.
+// endTransaction serves END_TRANSACTION (class EndTransactionProcessor). Clients send it one-way. rocketmq-client-go
+// does not set the one-way flag, but discards the response.
 func endTransaction(r *request) remoting.Answer {
 	fields := r.Reader()
 	e := &EndTransaction{
@@ -31,23 +31,23 @@ type EndTransaction struct {
 	Via    Endpoint
 	Broker string // "" from old clients
 	Group  string
-	// Number and Position are what the producer heard when it sent the message, or with the question about it.
+	// Number and Position are the values that the producer received in the send response or in the transaction check.
 	Number   int64
 	Position int64
-	// Decision is one of the values under SysTransactional; 0: the producer does not know yet.
+	// Decision is a value under the SysTransactional mask, or 0 if the outcome is still unknown.
 	Decision int32
-	// Asked says that it answers a question of the broker's.
+	// FromCheck is set if the decision responds to a transaction check.
 	Asked bool
 }
 
-// decisions are what a producer can decide (class MessageSysFlag).
+// decisions maps a producer's decisions to outcomes (class MessageSysFlag).
 var decisions = map[int32]rocketcore.Outcome{
 	remoting.SysTransactionCommit: rocketcore.OutcomeCommit, remoting.SysTransactionRollback: rocketcore.OutcomeRollback,
 }
 
-// EndTransaction commits a prepared message or rolls it back. The order of the checks is that of EndTransactionProcessor. The same decision
-// again succeeds and changes nothing. Another one is refused, where upstream would deliver the message a second time, or one that was rolled
-// back. A producer that does not know yet changes nothing, and is asked later.
+// EndTransaction commits or rolls back a prepared message. The checks follow the order of EndTransactionProcessor.
+// Repeating a decision succeeds and has no effect. A conflicting decision is rejected, whereas Apache RocketMQ would
+// deliver a duplicate or a rolled-back message. An unknown outcome has no effect, and the transaction is checked later.
 func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 	outcome, ok := decisions[e.Decision]
 	switch {
@@ -55,10 +55,10 @@ func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 		f.counters.undecided.Inc()
 		return nil
 	case !ok:
-		return refuse(remoting.InvalidParameter, "commitOrRollback is %d, allowed is %d to commit, %d to roll back and 0 to wait",
+		return refuse(remoting.InvalidParameter, "invalid commitOrRollback %d: use %d to commit, %d to roll back or 0 to wait",
 			e.Decision, remoting.SysTransactionCommit, remoting.SysTransactionRollback)
 	case !message.Position(e.Position).Valid():
-		return refuse(remoting.InvalidParameter, "commitLogOffset %d is no position of a message", e.Position)
+		return refuse(remoting.InvalidParameter, "commitLogOffset %d is not a valid message position", e.Position)
 	}
 	if e.Asked {
 		e.Via.Shard, e.Number = splitQuestionNumber(e.Number)
@@ -77,14 +77,14 @@ func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 		if errors.Is(err, rocketcore.ErrNotLeader) || errors.Is(err, rocketcore.ErrUnknownOutcome) {
 			level = slog.LevelInfo // leadership has moved; the next leader checks the transaction with its producer
 		}
-		f.log.Log(ctx, level, "a producer's decision about a transactional message has no effect", "group", clip(e.Group),
-			"position", message.Position(e.Position), "decision", outcome, "asked", e.Asked, "reason", err)
+		f.log.Log(ctx, level, "failed to apply transaction decision", "group", clip(e.Group),
+			"position", message.Position(e.Position), "decision", outcome, "from_check", e.Asked, "reason", err)
 	}
 	return err
 }
 
-// preparedIn returns the stores that may have the prepared message: that of the broker which is named or whose port was used or, since old
-// clients don't say, of all that this node leads.
+// preparedIn returns the stores that may hold the prepared message: that of the broker identified by name or port or,
+// for old clients that give neither, all stores that this node leads.
 func (f *Front) preparedIn(e *EndTransaction) ([]*rocketcore.Store, error) {
 	img := f.cluster.Image()
 	_, named := img.ShardByName(e.Broker)
@@ -108,21 +108,22 @@ func (f *Front) preparedIn(e *EndTransaction) ([]*rocketcore.Store, error) {
 	return stores, nil
 }
 
-// endIn decides in one shard. The number has to match, too: another shard may have another prepared message at the same position.
+// endIn applies the decision on one shard. The number must also match, because another shard can have a different
+// prepared message at the same position.
 func endIn(ctx context.Context, store *rocketcore.Store, e *EndTransaction, outcome rocketcore.Outcome) error {
 	at := message.Position(e.Position)
 	h, err := store.Prepared(at)
 	switch {
-	case err != nil: // decided before, or not applied here yet: Decide looks again
+	case err != nil: // already decided, or not yet applied here; Decide checks again
 	case h.Number != e.Number:
-		return refuse(remoting.SystemError, "tranStateTableOffset is %d, that of the transactional message at %s is %d", e.Number, at, h.Number)
+		return refuse(remoting.SystemError, "tranStateTableOffset is %d, but the transactional message at %s has %d", e.Number, at, h.Number)
 	case h.Group != e.Group:
-		return refuse(remoting.SystemError, "the transactional message at %s is of producer group %q, not of %q", at, h.Group, clip(e.Group))
+		return refuse(remoting.SystemError, "the transactional message at %s belongs to producer group %q, not %q", at, h.Group, clip(e.Group))
 	}
 	return store.Decide(ctx, at, outcome, message.Queue{})
 }
 
-// topicOfPrepared is the topic of an undecided message that this node leads.
+// topicOfPrepared returns the topic of an undecided message on a shard that this node leads.
 func (f *Front) topicOfPrepared(e *EndTransaction) (string, bool) {
 	at := message.Position(e.Position)
 	if !at.Valid() {

@@ -15,39 +15,40 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// discardTopic gets the prepared messages that no producer decided about (TopicValidator.RMQ_SYS_TRANS_CHECK_MAX_TIME_TOPIC).
+// discardTopic receives the prepared messages that remain undecided after the last check
+// (TopicValidator.RMQ_SYS_TRANS_CHECK_MAX_TIME_TOPIC).
 const discardTopic = "TRANS_CHECK_MAX_TIME_TOPIC"
 
-// Question asks a producer what became of the transaction of a prepared message (code 39).
+// TransactionCheck requests the outcome of a prepared message's transaction from a producer (code 39).
 type Question struct {
-	Message Delivered // with the topic and queue in which it is to appear; its offset is its number
+	Message Delivered // with its destination topic and queue; its offset is its number
 	Broker  string
 	Shard   image.ShardID
 }
 
-// shardShift makes room for the shard in the number that a question carries.
+// shardShift is the bit position of the shard id in a check's number.
 const shardShift = 40
 
-// Number is what the answer has to bring back: the prepared message's number, and its shard. Old clients name no broker, and answer on
-// the connection on which they were asked, which may be for another shard.
+// Number returns the value that the producer must echo: the prepared message's number combined with its shard. Old
+// clients name no broker and respond on the connection that received the check, which may belong to another shard.
 func (q *Question) Number() int64 { return int64(q.Shard)<<shardShift | int64(q.Message.Offset) }
 
-// splitQuestionNumber returns the shard and the number of which Number was made.
+// splitCheckNumber splits the result of Number into the shard and the message's number.
 func splitQuestionNumber(number int64) (image.ShardID, int64) {
 	return image.ShardID(number >> shardShift), number & (1<<shardShift - 1)
 }
 
-// askedShard is the shard of the prepared message that an answer is about.
+// checkShard returns the shard encoded in a check's number.
 func askedShard(number int64) image.ShardID {
 	shard, _ := splitQuestionNumber(number)
 	return shard
 }
 
-// maxQuestions bounds what is asked in one round of a shard; the rest follows in the next.
+// maxChecksPerRound limits the checks per round and shard. The rest are sent in the next round.
 const maxQuestions = 4096
 
-// askProducers is the goroutine that asks producers about messages that have been prepared for too long. The shard's clock decides what
-// is too long; the ticker only says when to look.
+// runTransactionChecks is the goroutine that checks messages that have been undecided for too long. Timeouts are
+// measured by the shard's clock; the ticker only triggers a scan.
 func (f *Front) askProducers() {
 	defer f.stopped.Done()
 	ticker := time.NewTicker(f.options().transactionTick())
@@ -72,12 +73,12 @@ func (f *Front) askProducers() {
 	}
 }
 
-// transactionTick is how often to look: four times in the shortest wait, but not more often than every 10 ms, and at least every second.
+// transactionTick returns the scan interval: a quarter of the shortest timeout, clamped to between 10 ms and 1 s.
 func (o Options) transactionTick() time.Duration {
 	return min(max(min(o.TransactionTimeout, o.TransactionInterval)/4, 10*time.Millisecond), time.Second)
 }
 
-// checkPrepared does a round in every shard that this node leads.
+// checkPrepared runs one round of checks on every shard that this node leads.
 func (f *Front) checkPrepared(ctx context.Context) {
 	img := f.cluster.Image()
 	oldest := time.Duration(0)
@@ -92,14 +93,15 @@ func (f *Front) checkPrepared(ctx context.Context) {
 			continue
 		}
 		if err := f.checkDue(ctx, img, s, store, due); err != nil && ctx.Err() == nil && !errors.Is(err, rocketcore.ErrNotLeader) {
-			f.log.Warn("producers could not be asked about their transactional messages; it is tried again", "broker", s.Name, "err", err)
+			f.log.Warn("failed to check transactions; retrying", "broker", s.Name, "err", err)
 		}
 	}
 	f.counters.oldestPrepared.Set(oldest.Seconds())
 }
 
-// checkDue discards the prepared messages about which was asked often enough, and asks about the others. A question counts whether or not
-// a producer gets it, as upstream. It is stored in the log before it is asked, so that a restart does not add to the questions.
+// checkDue discards the prepared messages that have reached the check limit and checks the others. As in Apache
+// RocketMQ, a check counts even if no producer receives it. It is recorded in the log before it is sent, so that a
+// restart causes no extra checks.
 func (f *Front) checkDue(ctx context.Context, img *image.Image, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage) error {
 	enough := func(h rocketcore.PreparedMessage) bool { return h.Checks >= f.options().TransactionChecks }
 	if slices.ContainsFunc(due, enough) {
@@ -115,7 +117,8 @@ func (f *Front) checkDue(ctx context.Context, img *image.Image, s *image.Shard, 
 	return err
 }
 
-// discard moves prepared messages that were asked about often enough to the discard topic, where people look for them.
+// discard moves prepared messages that have reached the check limit to the discard topic, where operators can find
+// them.
 func (f *Front) discard(ctx context.Context, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage) error {
 	waiting, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
@@ -135,29 +138,29 @@ func (f *Front) discard(ctx context.Context, s *image.Shard, store *rocketcore.S
 			continue
 		}
 		switch err := store.Decide(ctx, h.Position, rocketcore.OutcomeDiscard, to); {
-		case isGone(err): // its producer was faster
+		case isGone(err): // the producer decided in the meantime
 		case err != nil:
 			return err
 		default:
-			f.log.Warn("nobody decided about a transactional message: it is discarded", "group", h.Group, "topic", discardTopic,
+			f.log.Warn("discarded undecided transactional message", "group", h.Group, "topic", discardTopic,
 				"position", h.Position, "checks", h.Checks)
 		}
 	}
 	return nil
 }
 
-// ask asks one live producer of the group, another one each time.
+// sendCheck sends a check to one connected producer of the group, rotating among them.
 func (f *Front) ask(img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage) {
 	sessions := f.clients.producersOf(h.Group, f.writersOf(img, image.UUID(h.Key.Topic)))
 	if len(sessions) == 0 {
 		f.counters.unheard.Inc()
-		f.log.Debug("nobody to ask about a transactional message: no producer of its group is connected", "group", h.Group, "position", h.Position)
+		f.log.Debug("transaction check skipped: no producer of the group is connected", "group", h.Group, "position", h.Position)
 		return
 	}
 	d, err := f.readPrepared(img, s, store, h)
 	if err != nil {
 		if !isGone(err) {
-			f.log.Warn("a transactional message could not be read to ask about it", "group", h.Group, "position", h.Position, "err", err)
+			f.log.Warn("failed to read transactional message for a check", "group", h.Group, "position", h.Position, "err", err)
 		}
 		return
 	}
@@ -174,10 +177,10 @@ func (f *Front) ask(img *image.Image, s *image.Shard, store *rocketcore.Store, h
 		}
 	}
 	f.counters.unheard.Inc()
-	f.log.Warn("no producer could be asked about a transactional message", "group", h.Group, "position", h.Position, "err", err)
+	f.log.Warn("failed to send transaction check to any producer", "group", h.Group, "position", h.Position, "err", err)
 }
 
-// readPrepared reads a prepared message as it will be in its queue. In place of its offset it has its number.
+// readPrepared reads a prepared message as it will appear in its queue, with its number in place of an offset.
 func (f *Front) readPrepared(img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage) (Delivered, error) {
 	found, err := store.ReadPrepared(h)
 	if errors.Is(err, rocketcore.ErrUnknownQueue) {
@@ -223,7 +226,7 @@ func firstMessage(store *rocketcore.Store, found *rocketcore.Found) (message.Mes
 	return message.FromRecord(records[0], &attributes[0]), nil
 }
 
-// AskTransaction asks a producer on its connection; it answers with END_TRANSACTION on the same one.
+// CheckTransaction sends a check to a producer, which responds with END_TRANSACTION on the same connection.
 func (s *session) AskTransaction(q *Question) error {
 	ask, err := s.front.question(q, s.host())
 	if err != nil {
@@ -232,8 +235,8 @@ func (s *session) AskTransaction(q *Question) error {
 	return s.conn.Push(ask)
 }
 
-// question is CHECK_TRANSACTION_STATE (classes Broker2Client, CheckTransactionStateRequestHeader). Host is this node as the producer
-// reaches it.
+// checkRequest builds CHECK_TRANSACTION_STATE (classes Broker2Client, CheckTransactionStateRequestHeader). host is this
+// node's address as seen by the producer.
 func (f *Front) question(q *Question, host netip.AddrPort) (*remoting.Command, error) {
 	body, err := f.encodeMessages([]Delivered{q.Message}, host)
 	if err != nil {
@@ -248,7 +251,7 @@ func (f *Front) question(q *Question, host netip.AddrPort) (*remoting.Command, e
 	return ask, nil
 }
 
-// host is this node as the client reaches it.
+// host returns this node's address as seen by the client.
 func (s *session) host() netip.AddrPort {
 	front := s.front
 	return front.StoreHost(front.Endpoint(s.conn.Listener().Name(), s.conn.Local()))

@@ -6,7 +6,8 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// TestAnswersNameTheirShard: what a producer brings back says where its prepared message is, whatever port it was asked at.
+// TestCheckNumberEncodesShard checks that the number that a producer echoes identifies the prepared message's shard,
+// whichever port received the check.
 func TestAnswersNameTheirShard(t *testing.T) {
 	for _, shard := range []image.ShardID{0, 1, 70_000} {
 		q := Question{Message: Delivered{Offset: 1<<shardShift - 1}, Shard: shard}

@@ -16,7 +16,7 @@ import (
 
 const preparedProperties = "TRAN_MSG\x01true\x02PGROUP\x01pg\x02UNIQ_KEY\x01U1\x02TAGS\x01paid\x02KEYS\x01k1\x02DELAY\x013\x02"
 
-// prepare sends a half message and returns the answer to it.
+// prepare sends a half message and returns the response.
 func (c *testClient) prepare(topic, body string) *remoting.Command {
 	c.t.Helper()
 	answer := c.call(sendV2(topic, 0, body, preparedProperties))
@@ -24,7 +24,7 @@ func (c *testClient) prepare(topic, body string) *remoting.Command {
 	return answer
 }
 
-// end is the decision about the half message of an answer, or of a question.
+// end builds the END_TRANSACTION request for the half message in a send response or a transaction check.
 func end(t testing.TB, heard *remoting.Command, decision int32, changes ...remoting.Field) *remoting.Command {
 	t.Helper()
 	number, position := "", ""
@@ -88,7 +88,7 @@ func TestHalfMessage(t *testing.T) {
 		wantCode(t, c.call(end(t, first, remoting.SysTransactionRollback)), remoting.Success)
 		for decided, other := range map[*remoting.Command]int32{first: remoting.SysTransactionCommit, second: remoting.SysTransactionRollback} {
 			answer := c.call(end(t, decided, other))
-			if wantCode(t, answer, remoting.SystemError); !strings.Contains(answer.Remark, "decided before") {
+			if wantCode(t, answer, remoting.SystemError); !strings.Contains(answer.Remark, "already decided") {
 				t.Errorf("remark %q", answer.Remark)
 			}
 		}
@@ -117,14 +117,14 @@ func TestHalfMessageRefusals(t *testing.T) {
 		code    remoting.ResponseCode
 		remark  string
 	}{
-		"another group":    {change("producerGroup", "other"), remoting.SystemError, "of producer group \"pg\""},
+		"another group":    {change("producerGroup", "other"), remoting.SystemError, "belongs to producer group \"pg\""},
 		"another number":   {change("tranStateTableOffset", "7"), remoting.SystemError, "tranStateTableOffset is 7"},
-		"another position": {change("commitLogOffset", "77777777"), remoting.SystemError, "no transactional message waits"},
-		"no position":      {change("commitLogOffset", "-1"), remoting.InvalidParameter, "no position"},
-		"no decision":      {change("commitOrRollback", "5"), remoting.InvalidParameter, "commitOrRollback is 5"},
+		"another position": {change("commitLogOffset", "77777777"), remoting.SystemError, "no undecided transactional message"},
+		"no position":      {change("commitLogOffset", "-1"), remoting.InvalidParameter, "not a valid message position"},
+		"no decision":      {change("commitOrRollback", "5"), remoting.InvalidParameter, "invalid commitOrRollback 5"},
 		"no number at all": {change("commitLogOffset", "x"), remoting.InvalidParameter, "commitLogOffset"},
-		"timer":            {sendV2("T", 0, "x", preparedProperties+"TIMER_DELAY_MS\x0150\x02"), remoting.MessageIllegal, "can't be delayed"},
-		"batch":            {batch, remoting.MessageIllegal, "a batch can't hold transactional messages"},
+		"timer":            {sendV2("T", 0, "x", preparedProperties+"TIMER_DELAY_MS\x0150\x02"), remoting.MessageIllegal, "cannot be delayed"},
+		"batch":            {batch, remoting.MessageIllegal, "a batch cannot contain transactional messages"},
 		"asked of us":      {remoting.NewRequest(remoting.CheckTransactionState), remoting.RequestCodeNotSupported, "producers"},
 	} {
 		answer := c.call(c2.request)
@@ -133,7 +133,7 @@ func TestHalfMessageRefusals(t *testing.T) {
 		}
 	}
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.PullNotFound)
-	// An old client names no broker, and may leave out what is not needed.
+	// An old client names no broker and may omit optional fields.
 	old := remoting.NewRequest(remoting.EndTransaction)
 	for _, f := range end(t, half, commit).Fields[:4] {
 		old.Field(f.Name, f.Value)
@@ -152,7 +152,7 @@ func TestRejectedTransactions(t *testing.T) {
 	wantCode(t, c.call(sendV2("T", 0, "x", "TRAN_MSG\x01false\x02")), remoting.Success)
 }
 
-// heartbeatOf makes a connection that of a producer of group pg.
+// heartbeatOf registers the connection as a producer of group pg.
 func (c *testClient) heartbeatOf(id string) {
 	c.t.Helper()
 	beat := remoting.NewRequest(remoting.HeartBeat)
@@ -160,7 +160,7 @@ func (c *testClient) heartbeatOf(id string) {
 	wantCode(c.t, c.call(beat), remoting.Success)
 }
 
-// TestProducerIsAsked lets a producer be asked until it says something, over a restart of the node.
+// TestProducerIsChecked checks that transaction checks continue until the producer decides, across a node restart.
 func TestProducerIsAsked(t *testing.T) {
 	fs := vfs.NewMemory()
 	options := func(o *Options) {
@@ -195,7 +195,7 @@ func TestProducerIsAsked(t *testing.T) {
 		if times, err := strconv.Atoi(property(m.Properties, "TRANSACTION_CHECK_TIMES")); err != nil || times < 1 {
 			t.Errorf("it was asked %d times, %v", times, err)
 		}
-		wantCode(t, c.call(end(t, ask, 0)), remoting.Success) // it does not know yet
+		wantCode(t, c.call(end(t, ask, 0)), remoting.Success) // outcome still unknown
 	}
 	n.close()
 	checks := 0
@@ -217,7 +217,7 @@ func TestProducerIsAsked(t *testing.T) {
 	}
 }
 
-// TestUndecidedMessageIsDiscarded asks nobody, until it is too often.
+// TestUndecidedMessageIsDiscarded checks that a message with no connected producer is discarded at the check limit.
 func TestUndecidedMessageIsDiscarded(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) {
 		o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 10*time.Millisecond, 10*time.Millisecond, 2
@@ -238,7 +238,7 @@ func TestUndecidedMessageIsDiscarded(t *testing.T) {
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.PullNotFound)
 }
 
-// TestADiscardedMessageIsAskedAboutAgain: an operator gives the producers of a discarded message another chance.
+// TestDiscardedMessageIsCheckedAgain checks that an operator can resume the checks of a discarded message.
 func TestADiscardedMessageIsAskedAboutAgain(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) {
 		o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 10*time.Millisecond, 10*time.Millisecond, 1
@@ -274,12 +274,12 @@ func TestADiscardedMessageIsAskedAboutAgain(t *testing.T) {
 	}
 }
 
-// awaitDiscarded waits for the first half message that nobody decided about.
+// awaitDiscarded waits for the first discarded half message.
 func (c *testClient) awaitDiscarded() remoting.Message {
 	c.t.Helper()
 	suspend := []remoting.Field{{Name: "sysFlag", Value: "6"}, {Name: "suspendTimeoutMillis", Value: "20000"}}
 	answer := c.call(pullRequest(discardTopic, 0, 0, suspend...))
-	for remoting.ResponseCode(answer.Code) == remoting.TopicNotExist { // it is made with the first message
+	for remoting.ResponseCode(answer.Code) == remoting.TopicNotExist { // the topic is created by the first discard
 		runtime.Gosched()
 		answer = c.call(pullRequest(discardTopic, 0, 0, suspend...))
 	}
@@ -290,10 +290,10 @@ func (c *testClient) awaitDiscarded() remoting.Message {
 	return got[0]
 }
 
-// TestTooManyHalfMessages fills a shard up.
+// TestTooManyHalfMessages checks the error for a shard that has reached its limit of half messages.
 func TestTooManyHalfMessages(t *testing.T) {
 	code, sentence := Explain(&rocketcore.TooManyPreparedError{Limit: 5})
-	if code != remoting.SystemBusy || !strings.Contains(sentence, "5 transactional messages") || !strings.Contains(sentence, "rocketmq.transaction.pending.max") {
+	if code != remoting.SystemBusy || !strings.Contains(sentence, "5 undecided transactional messages") || !strings.Contains(sentence, "rocketmq.transaction.pending.max") {
 		t.Errorf("%v %q", code, sentence)
 	}
 }

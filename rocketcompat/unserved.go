@@ -2,22 +2,23 @@ package rocketcompat
 
 import "github.com/duolog/duolog/protocol/remoting"
 
-// What Apache RocketMQ has and this broker has not, and what to do instead: users read these sentences in the answers of its tools.
+// Error messages for Apache RocketMQ features that duolog does not support, with alternatives. Tools display them to
+// users.
 const (
-	unusedCode     = "the code has a name, and no broker of Apache RocketMQ serves it either"
-	toClients      = "brokers send it to clients, not the other way round"
-	noController   = "Apache's brokers and controllers say this to each other; nodes elect their leaders by Raft, and mqadmin getSyncStateSet shows them"
-	noContainer    = "a node is no container of brokers: start another node, which joins the cluster (duolog start)"
-	noSlaves       = "replicas catch up by themselves, by Raft; mqadmin haStatus shows how far they are"
-	noWhiteList    = "no address is let in without a signature; a rule may be for an address: duolog acl add NAME read topic:orders --host 10.0.0.7"
-	noPopStore     = "what consumers have popped is state of the log, in one place: duolog group describe shows it"
-	noPeek         = "popped messages can't be looked at without being taken: pull them, which takes nothing"
-	noStaticTopics = "there are no static topics: create an ordinary one, whose queues stay where they are"
-	noLiteTopics   = "lite topics are not served: use an ordinary topic, and a tag in place of the lite topic's name"
-	noRocksDB      = "nothing is kept in RocksDB here; mqadmin queryCq shows the index of a queue"
+	unusedCode     = "the code is defined, but Apache RocketMQ brokers do not serve it either"
+	toClients      = "brokers send this request to clients and do not accept it"
+	noController   = "this request is internal to Apache RocketMQ's brokers and controllers; duolog elects leaders with Raft, and mqadmin getSyncStateSet shows them"
+	noContainer    = "broker containers are not supported: start another node to join the cluster (duolog start)"
+	noSlaves       = "replicas catch up automatically through Raft; mqadmin haStatus shows their progress"
+	noWhiteList    = "address whitelists are not supported, and requests must be signed; an ACL can be limited to an address: duolog acl add NAME read topic:orders --host 10.0.0.7"
+	noPopStore     = "POP state is stored only in the log, so there is nothing to roll back: duolog group describe shows it"
+	noPeek         = "peek is not supported: pull the messages instead, which does not acquire them"
+	noStaticTopics = "static topics are not supported: create an ordinary topic, whose queues do not move between brokers"
+	noLiteTopics   = "lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name"
+	noRocksDB      = "duolog does not use RocksDB; mqadmin queryCq shows the index of a queue"
 )
 
-// unserved are the codes of each.
+// unsupported lists the request codes that get each message.
 var unserved = map[string][]remoting.RequestCode{
 	unusedCode: {
 		remoting.QueryBrokerOffset, remoting.GetTopicConfigList, remoting.GetTopicNameList, remoting.TriggerDeleteFiles,

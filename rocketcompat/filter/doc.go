@@ -1,11 +1,11 @@
-// Package filter says which messages a subscription wants: by their tags, or by their properties with an expression of SQL92.
+// Package filter selects messages for a subscription, by tag or by an SQL92 expression over their properties.
 //
-// A filter is asked up to three times, each time with more of the message at hand: by the hash of its tag before it is read, by the tag
-// itself, because hashes collide, and by its properties. It wants what it never declines.
+// A filter is evaluated in up to three stages, each with more of the message: the tag hash before the message is read,
+// the tag itself (because hashes collide), and the properties. A message matches if no stage rejects it.
 //
 //	f, err := filter.Parse("", "paid || shipped")
 //	if f.WantsHash(hash, known) { … read … }
 //	if f.Wants(tag) && f.Matches(properties) { … deliver … }
 //
-// A Filter never changes and may be shared. It reads no messages and knows no groups.
+// A Filter is immutable and safe for concurrent use. The package does not read messages and has no notion of groups.
 package filter

@@ -11,8 +11,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ErrParse says that an expression is none.
-var ErrParse = errors.New("the subscription can't be parsed")
+// ErrParse is wrapped by every error for an invalid expression.
+var ErrParse = errors.New("cannot parse the subscription")
 
 // Types of expressions (class ExpressionType). The empty type is TypeTag.
 const (
@@ -20,10 +20,10 @@ const (
 	TypeSQL92 = "SQL92"
 )
 
-// All is the expression that wants every message.
+// All is the expression that matches every message.
 const All = "*"
 
-// Bounds of an expression of tags.
+// Limits of a tag expression.
 const (
 	maxExpressionBytes = 16 << 10
 	maxTags            = 1024
@@ -32,13 +32,13 @@ const (
 // Filter is a parsed subscription expression.
 type Filter struct {
 	expression string
-	tags       map[string]struct{} // nil: every message, or those that sql matches
+	tags       map[string]struct{} // nil: no tag filter
 	hashes     map[int64]struct{}
-	sql        *sql92.Expression // nil: it is of type TAG
+	sql        *sql92.Expression // nil for type TAG
 }
 
-// Parse reads an expression of a type. Tags are separated by "||" and trimmed; no tag at all, or "*", wants everything
-// (FilterAPI.buildSubscriptionData). What is wrong with it, ErrParse wraps.
+// Parse parses an expression of the given type. Tags are separated by "||" and trimmed; an empty expression or "*"
+// matches everything (FilterAPI.buildSubscriptionData). Errors wrap ErrParse.
 func Parse(kind, expression string) (*Filter, error) {
 	switch kind {
 	case "", TypeTag:
@@ -50,12 +50,12 @@ func Parse(kind, expression string) (*Filter, error) {
 		}
 		return &Filter{expression: expression, sql: sql}, nil
 	}
-	return nil, fmt.Errorf("%w: its type is %q; there are %s and %s", ErrParse, shorten(kind), TypeTag, TypeSQL92)
+	return nil, fmt.Errorf("%w: unknown expression type %q; use %s or %s", ErrParse, shorten(kind), TypeTag, TypeSQL92)
 }
 
 func parseTags(expression string) (*Filter, error) {
 	if len(expression) > maxExpressionBytes {
-		return nil, fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrParse, len(expression), maxExpressionBytes)
+		return nil, fmt.Errorf("%w: the expression has %d bytes, the limit is %d", ErrParse, len(expression), maxExpressionBytes)
 	}
 	f := &Filter{expression: expression}
 	if expression == "" || expression == All {
@@ -67,13 +67,13 @@ func parseTags(expression string) (*Filter, error) {
 			continue
 		}
 		if len(f.tags) == maxTags {
-			return nil, fmt.Errorf("%w: it names more than %d tags", ErrParse, maxTags)
+			return nil, fmt.Errorf("%w: the expression has more than %d tags", ErrParse, maxTags)
 		}
 		f.tags[tag] = struct{}{}
 		f.hashes[message.TagHash(tag)] = struct{}{}
 	}
 	if len(f.tags) == 0 {
-		return nil, fmt.Errorf("%w: %q names no tag", ErrParse, shorten(expression))
+		return nil, fmt.Errorf("%w: %q contains no tag", ErrParse, shorten(expression))
 	}
 	return f, nil
 }
@@ -81,10 +81,10 @@ func parseTags(expression string) (*Filter, error) {
 // Expression is the text that was parsed.
 func (f *Filter) Expression() string { return f.expression }
 
-// Everything reports whether the filter wants every message.
+// Everything reports whether the filter matches every message.
 func (f *Filter) Everything() bool { return f.tags == nil && f.sql == nil }
 
-// Same reports whether two filters want the same messages. Two expressions of SQL92 that are not written alike count as different.
+// Same reports whether two filters match the same messages. SQL92 expressions are compared as text.
 func (f *Filter) Same(other *Filter) bool {
 	if f.sql != nil || other.sql != nil {
 		return f.sql != nil && other.sql != nil && f.expression == other.expression
@@ -92,7 +92,7 @@ func (f *Filter) Same(other *Filter) bool {
 	return f.Everything() == other.Everything() && maps.Equal(f.tags, other.tags)
 }
 
-// Tags lists the wanted tags in no order; none if the filter does not go by them.
+// Tags returns the filter's tags in no particular order. It is empty unless the filter is by tag.
 func (f *Filter) Tags() []string {
 	tags := make([]string, 0, len(f.tags))
 	for tag := range f.tags {
@@ -101,7 +101,8 @@ func (f *Filter) Tags() []string {
 	return tags
 }
 
-// Hashes lists the hashes of the wanted tags as upstream shows them, in order; none if the filter does not go by them.
+// Hashes returns the sorted hashes of the filter's tags, as Apache RocketMQ reports them. It is empty unless the filter
+// is by tag.
 func (f *Filter) Hashes() []int32 {
 	hashes := make([]int32, 0, len(f.hashes))
 	for hash := range f.hashes {
@@ -111,8 +112,8 @@ func (f *Filter) Hashes() []int32 {
 	return hashes
 }
 
-// WantsHash reports whether a message may be wanted whose tag has this hash. known is false where the hash is not known
-// without reading the message.
+// WantsHash reports whether a message with this tag hash can match. known is false if the hash is unavailable without
+// reading the message.
 func (f *Filter) WantsHash(hash int64, known bool) bool {
 	if f.tags == nil || !known {
 		return true
@@ -121,10 +122,10 @@ func (f *Filter) WantsHash(hash int64, known bool) bool {
 	return ok
 }
 
-// ByTag reports whether Wants declines anything.
+// ByTag reports whether the filter selects by tag.
 func (f *Filter) ByTag() bool { return f.tags != nil }
 
-// Wants reports whether a message with this tag may be wanted; "" is no tag.
+// Wants reports whether a message with this tag can match; "" means no tag.
 func (f *Filter) Wants(tag string) bool {
 	if f.tags == nil {
 		return true
@@ -133,7 +134,7 @@ func (f *Filter) Wants(tag string) bool {
 	return ok
 }
 
-// Terms is how much Matches has to compare; 0 if it declines nothing.
+// Terms returns the number of terms that Matches evaluates, or 0 if there is no SQL92 expression.
 func (f *Filter) Terms() int {
 	if f.sql == nil {
 		return 0
@@ -141,7 +142,7 @@ func (f *Filter) Terms() int {
 	return f.sql.Terms()
 }
 
-// Matches reports whether a message with these properties may be wanted.
+// Matches reports whether a message with these properties passes the SQL92 expression, if there is one.
 func (f *Filter) Matches(p sql92.Properties) bool { return f.sql == nil || f.sql.Matches(p) }
 
 func shorten(s string) string {

@@ -49,7 +49,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// "Aa" and "BB" have one hash; only the second look tells them apart.
+// "Aa" and "BB" have the same hash, so only the tag comparison distinguishes them.
 func TestCollidingHashes(t *testing.T) {
 	f, err := Parse(TypeTag, "Aa")
 	must.OK(t, err)
@@ -58,7 +58,7 @@ func TestCollidingHashes(t *testing.T) {
 	}
 }
 
-// property is a message that has no other.
+// property is a message with a single property.
 type property struct{ name, value string }
 
 func (p property) Property(name string) []byte {
@@ -68,7 +68,7 @@ func (p property) Property(name string) []byte {
 	return nil
 }
 
-// TestSQL: an expression declines nothing before it knows the properties, and tags are not asked for them.
+// TestSQL checks that an SQL92 filter rejects only by properties, and that a tag filter ignores properties.
 func TestSQL(t *testing.T) {
 	sql, err := Parse(TypeSQL92, "state = 'paid'")
 	must.OK(t, err)

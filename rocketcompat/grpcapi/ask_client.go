@@ -10,12 +10,12 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// What tools ask of a client, through the broker. gRPC clients know two such questions (class GrpcClientChannel).
+// Requests from tools that the broker relays to clients. gRPC clients support two of them (class GrpcClientChannel).
 
-// maxQuestions bounds what a client is asked at a time.
+// maxPendingCalls limits the pending requests to one client.
 const maxQuestions = 16
 
-// Call asks the client what a tool asks by the remoting protocol, and waits for the answer.
+// Call translates a tool's remoting request for the client and waits for the response.
 func (c *client) Call(ctx context.Context, request *remoting.Command) (*remoting.Command, error) {
 	nonce := rand.Text()
 	var question *v2.TelemetryCommand
@@ -33,7 +33,7 @@ func (c *client) Call(ctx context.Context, request *remoting.Command) (*remoting
 			VerifyMessageCommand: &v2.VerifyMessageCommand{Nonce: nonce, Message: c.server.messageOf(&m, resourceOf(m.Topic))},
 		}}
 	default:
-		return request.Answer(remoting.RequestCodeNotSupported, "the client speaks gRPC, and can't be asked that"), nil
+		return request.Answer(remoting.RequestCodeNotSupported, "this request is not supported by gRPC clients"), nil
 	}
 	answer := make(chan *v2.TelemetryCommand, 1)
 	if err := c.expect(nonce, answer); err != nil {
@@ -72,18 +72,19 @@ func (c *client) expectNot(nonce string) {
 	delete(c.asked, nonce)
 }
 
-// answered gives an answer to whoever waits for it. Others are dropped.
+// completeCall delivers a response to the waiting caller, or drops it if there is none.
 func (c *client) answered(said *v2.TelemetryCommand) {
 	nonce := cmp.Or(said.GetThreadStackTrace().GetNonce(), said.GetVerifyMessageResult().GetNonce())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if waiting, ok := c.asked[nonce]; ok {
 		delete(c.asked, nonce)
-		waiting <- said // has room for one, and there is only one
+		waiting <- said // never blocks: buffered for the single response
 	}
 }
 
-// answerOf is a client's answer as tools read it (classes ConsumerRunningInfo, ConsumeMessageDirectlyResult).
+// responseOf converts a client's response to the format that tools read (classes ConsumerRunningInfo,
+// ConsumeMessageDirectlyResult).
 func answerOf(request *remoting.Command, said *v2.TelemetryCommand) *remoting.Command {
 	answer := request.Answer(remoting.Success, "")
 	if remoting.RequestCode(request.Code) == remoting.GetConsumerRunningInfo {

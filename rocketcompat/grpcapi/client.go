@@ -11,25 +11,25 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// client is a client on a connection. For the front it is a connection of its own (rocketcompat.Connection).
+// client is one client on a connection. The front sees each client as a separate rocketcompat.Connection.
 type client struct {
 	*connection
 	id        string
-	key       string // among those of the connection
+	key       string // unique within the connection
 	principal string
 	language  remoting.Language
 	renewals  renewals
 
 	mu        sync.Mutex                           // guards the rest
-	beat      []byte                               // what it has said of itself, as the body of a heartbeat; nil: nothing yet
-	telemetry chan *v2.TelemetryCommand            // what is on its way to it; nil: it does not listen
-	asked     map[string]chan *v2.TelemetryCommand // who waits for its answers, by the questions' numbers
+	beat      []byte                               // its settings, encoded as a heartbeat body; nil until received
+	telemetry chan *v2.TelemetryCommand            // outgoing commands; nil without a Telemetry stream
+	asked     map[string]chan *v2.TelemetryCommand // pending calls, by nonce
 }
 
-// Principal is who the client is, by its signature or its certificate.
+// Principal returns the client's principal, from its signature or certificate.
 func (c *client) Principal() string { return c.principal }
 
-// ask has the front do what a command says. Another answer than success is an error.
+// do runs a command on the front. A response code other than Success is an error.
 func (c *client) ask(ctx context.Context, command *remoting.Command) (*remoting.Command, error) {
 	return c.await(ctx, c.start(command))
 }
@@ -50,7 +50,7 @@ func (c *client) await(ctx context.Context, started remoting.Answer) (*remoting.
 	return answer, nil
 }
 
-// askFor is ask for an answer whose body is JSON.
+// doJSON is like do, and decodes the JSON response body.
 func (c *client) askFor(ctx context.Context, command *remoting.Command, body any) error {
 	answer, err := c.ask(ctx, command)
 	if err != nil {
@@ -59,14 +59,14 @@ func (c *client) askFor(ctx context.Context, command *remoting.Command, body any
 	return json.Unmarshal(answer.Body, body)
 }
 
-// left forgets the client, and what it has not settled is for others.
+// remove unregisters the client and releases its unacknowledged messages for redelivery.
 func (c *client) left() {
 	c.server.clients.Delete(c)
 	c.renewals.end(c)
 	c.server.front.Left(c)
 }
 
-// resourceOf is a topic or a group by the name that nameOf returns.
+// resourceOf is the inverse of nameOf.
 func resourceOf(name string) *v2.Resource {
 	if namespace, own, ok := strings.Cut(name, "%"); ok && namespace != "" {
 		return &v2.Resource{ResourceNamespace: namespace, Name: own}
@@ -74,7 +74,7 @@ func resourceOf(name string) *v2.Resource {
 	return &v2.Resource{Name: name}
 }
 
-// nameOf is a topic's or a group's name as RocketMQ's brokers know it (class NamespaceUtil).
+// nameOf returns the broker-side name of a topic or group, including its namespace (class NamespaceUtil).
 func nameOf(r *v2.Resource) string {
 	if r.GetResourceNamespace() == "" {
 		return r.GetName()

@@ -24,7 +24,7 @@ func TestTransactionIDs(t *testing.T) {
 	}
 }
 
-// TestJump: all queues are chosen, and a queue more takes its share and leaves the rest where it is.
+// TestJump checks that every queue is chosen, and that an added queue takes its share without moving other keys.
 func TestJump(t *testing.T) {
 	const groups = 10_000
 	for n := 1; n < 20; n++ {
@@ -84,7 +84,7 @@ func TestMessagesThatAreRefused(t *testing.T) {
 	}
 }
 
-// TestPriorityField: the priority of a newer client becomes the property, and the property the field again.
+// TestPriorityField checks that a newer client's priority field converts to the property and back.
 func TestPriorityField(t *testing.T) {
 	const field = "\xb0\x01\x07" // 22: 7
 	var sent, got v2.SystemProperties

@@ -17,20 +17,20 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// connection is one on which grpc serves calls.
+// connection is a connection served by the gRPC server.
 type connection struct {
 	net.Conn
 	wire   *wire.Conn
 	server *Server
 	once   sync.Once
-	ended  chan struct{}  // closed with it
-	calls  sync.WaitGroup // under way
+	ended  chan struct{}  // closed when the connection closes
+	calls  sync.WaitGroup // in-flight calls
 
 	mu      sync.Mutex
-	clients map[string]*client // guarded by mu; by their keys; nil after leave
+	clients map[string]*client // guarded by mu; by client key; nil after leave
 }
 
-// connectionOf is the one by which a call came.
+// connectionOf returns the connection on which a call arrived.
 func connectionOf(ctx context.Context) *connection {
 	from, _ := peer.FromContext(ctx)
 	if from == nil {
@@ -40,7 +40,7 @@ func connectionOf(ctx context.Context) *connection {
 	return c
 }
 
-// enter begins a call, if the connection has not ended.
+// enter registers a call. It returns false if the connection has closed.
 func (c *connection) enter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,16 +51,16 @@ func (c *connection) enter() bool {
 	return true
 }
 
-// Close is grpc's.
+// Close is called by the gRPC server.
 func (c *connection) Close() error {
 	c.once.Do(func() { close(c.ended) })
 	return c.Conn.Close()
 }
 
-// AuthType makes it what calls know of their connection.
+// AuthType implements credentials.AuthInfo, through which calls find their connection.
 func (c *connection) AuthType() string { return "" }
 
-// accepted are the credentials of connections that were secured when they were accepted.
+// accepted implements pass-through transport credentials for connections that the listener has already secured.
 type accepted struct{}
 
 func (accepted) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
@@ -68,38 +68,38 @@ func (accepted) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, err
 }
 
 func (accepted) ClientHandshake(_ context.Context, _ string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return c, nil, errors.New("nobody is dialled")
+	return c, nil, errors.New("client handshakes are not supported")
 }
 
 func (accepted) Info() credentials.ProtocolInfo            { return credentials.ProtocolInfo{} }
 func (a accepted) Clone() credentials.TransportCredentials { return a }
 func (accepted) OverrideServerName(string) error           { return nil }
 
-// Bounds of what a connection's clients can make the node remember.
+// Limits on the client state per connection.
 const (
-	maxClients  = 1000 // that share a connection
+	maxClients  = 1000 // clients per connection
 	maxClientID = 1024
 )
 
-// client finds the client that makes a call, or makes it with its first one.
+// client returns the calling client, creating it on its first call.
 func (s *Server) client(ctx context.Context) (*client, error) {
 	c := connectionOf(ctx)
 	id := header(ctx, "x-mq-client-id")
 	if id == "" || len(id) > maxClientID {
-		return nil, refuse(v2.Code_CLIENT_ID_REQUIRED, "the header x-mq-client-id has to name the client, in at most %d bytes", maxClientID)
+		return nil, refuse(v2.Code_CLIENT_ID_REQUIRED, "the header x-mq-client-id is required and can have at most %d bytes", maxClientID)
 	}
 	principal, err := c.identify(ctx)
 	if err != nil {
 		return nil, err
 	}
-	key := id + " " + principal // whoever else takes the name does not become its owner
+	key := id + " " + principal // another principal with the same id cannot take over the client
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if found := c.clients[key]; found != nil {
 		return found, nil
 	}
 	if len(c.clients) >= maxClients {
-		return nil, refuse(v2.Code_TOO_MANY_REQUESTS, "%d clients share this connection, no more can", len(c.clients))
+		return nil, refuse(v2.Code_TOO_MANY_REQUESTS, "this connection has reached the limit of %d clients", len(c.clients))
 	}
 	fresh := &client{connection: c, id: id, key: key, principal: principal, language: languageOf(header(ctx, "x-mq-language"))}
 	if c.clients == nil {
@@ -117,7 +117,7 @@ func header(ctx context.Context, name string) string {
 	return ""
 }
 
-// languageOf finds a language by the name that gRPC clients have for it.
+// languageOf looks up a language by the name that gRPC clients use.
 func languageOf(name string) remoting.Language {
 	name = strings.ToUpper(name)
 	if other, ok := map[string]string{"GOLANG": "GO", "DOT_NET": "DOTNET"}[name]; ok {
@@ -126,7 +126,7 @@ func languageOf(name string) remoting.Language {
 	return remoting.LanguageNamed(name)
 }
 
-// forget forgets a client that says that it leaves.
+// forget removes a client that has announced its termination.
 func (c *connection) forget(leaving *client) {
 	c.mu.Lock()
 	if c.clients[leaving.key] == leaving {
@@ -136,7 +136,7 @@ func (c *connection) forget(leaving *client) {
 	leaving.left()
 }
 
-// leave forgets all clients, when the connection and its calls have ended.
+// leave removes all clients after the connection has closed and its calls have finished.
 func (c *connection) leave() {
 	c.mu.Lock()
 	clients := c.clients
@@ -154,8 +154,8 @@ func (c *connection) Remote() netip.AddrPort { return c.wire.RemoteAddr() }
 // Local is the address on which they reached this node.
 func (c *connection) Local() netip.AddrPort { return c.wire.LocalAddr() }
 
-// Listener is the listener by which they came in.
+// Listener returns the listener that accepted the connection.
 func (c *connection) Listener() *wire.Listener { return c.wire.Listener() }
 
-// Draining closes when the listener is about to close.
+// Draining returns a channel that is closed when the listener starts shutting down.
 func (c *connection) Draining() <-chan struct{} { return c.wire.Draining() }

@@ -18,17 +18,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// messageOf is a message as gRPC clients get it (class GrpcConverter). A body that was compressed is sent as it was before: not all of them know how
-// RocketMQ's other clients compress.
+// messageOf converts a message for gRPC clients (class GrpcConverter). Compressed bodies are decompressed, because not
+// all gRPC clients support the codecs of remoting clients.
 func (s *Server) messageOf(m *remoting.Message, topic *v2.Resource) *v2.Message {
 	encoding := v2.Encoding_IDENTITY
 	body, err := message.DecompressBody(m.Body, m.SysFlag, s.front.Options().MaxExpandedBytes)
-	if err != nil { // the consumer may know better
+	if err != nil { // let the consumer try to decode it
 		body, encoding = m.Body, v2.Encoding_GZIP
 	}
 	p := &v2.SystemProperties{
 		MessageType: v2.MessageType_NORMAL, BodyEncoding: encoding,
-		BodyDigest:    &v2.Digest{Type: v2.DigestType_MD5, Checksum: fmt.Sprintf("%X", md5.Sum(body))}, // it tells damage; nobody means harm with it
+		BodyDigest:    &v2.Digest{Type: v2.DigestType_MD5, Checksum: fmt.Sprintf("%X", md5.Sum(body))}, // detects corruption; not a security measure
 		BornTimestamp: milliseconds(m.BornTime), BornHost: m.BornHost.String(), StoreTimestamp: milliseconds(m.StoreTime), StoreHost: m.StoreHost.String(),
 		QueueId: m.QueueID, QueueOffset: proto.Int64(m.QueueOffset), DeliveryAttempt: proto.Int32(m.ReconsumeTimes + 1),
 	}
@@ -41,16 +41,16 @@ func (s *Server) messageOf(m *remoting.Message, topic *v2.Resource) *v2.Message 
 		}
 		take(p, name, value)
 	}
-	if p.MessageId == "" { // Kafka's clients give none
+	if p.MessageId == "" { // Kafka records have no message id
 		p.MessageId = remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset)
 	}
 	return out
 }
 
-// validText replaces what is not UTF-8. Protobuf refuses such a string, and the whole response with it.
+// validText replaces invalid UTF-8, which would make protobuf reject the whole response.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
-// take sets the field that a property stands for, if there is one.
+// setSystemProperty sets the field that corresponds to a property, if there is one.
 func take(p *v2.SystemProperties, name, value string) {
 	switch name {
 	case message.PropertyTags:
@@ -95,7 +95,7 @@ func take(p *v2.SystemProperties, name, value string) {
 	}
 }
 
-// bodyOf is a message's body as it is stored. Brokers don't know how gRPC clients compress.
+// bodyOf returns a message's body for storage. It decompresses gzip, which the remoting protocol does not support.
 func (s *Server) bodyOf(m *v2.Message) ([]byte, error) {
 	if m.GetSystemProperties().GetBodyEncoding() != v2.Encoding_GZIP {
 		return m.GetBody(), nil
@@ -103,14 +103,14 @@ func (s *Server) bodyOf(m *v2.Message) ([]byte, error) {
 	limit := s.front.Options().MaxExpandedBytes
 	in, err := gzip.NewReader(bytes.NewReader(m.GetBody()))
 	if err != nil {
-		return nil, refuse(v2.Code_MESSAGE_CORRUPTED, "the body is said to be compressed by gzip, and is not: %v", err)
+		return nil, refuse(v2.Code_MESSAGE_CORRUPTED, "the body is marked as gzip but is not valid gzip: %v", err)
 	}
 	body, err := io.ReadAll(io.LimitReader(in, int64(limit)+1))
 	switch {
 	case err != nil:
-		return nil, refuse(v2.Code_MESSAGE_CORRUPTED, "the body can't be decompressed: %v", err)
+		return nil, refuse(v2.Code_MESSAGE_CORRUPTED, "cannot decompress the body: %v", err)
 	case len(body) > limit:
-		return nil, refuse(v2.Code_MESSAGE_BODY_TOO_LARGE, "the body has more than %d bytes when it is decompressed", limit)
+		return nil, refuse(v2.Code_MESSAGE_BODY_TOO_LARGE, "the decompressed body exceeds %d bytes", limit)
 	}
 	return body, nil
 }

@@ -8,11 +8,12 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// counters count calls by name. A call is shown from the first one on; the server knows their names, so clients can't make any up.
+// counters holds call metrics by method. A method is exported from its first call on. Only registered methods are
+// counted, so clients cannot create labels.
 type counters struct {
 	calls   *metrics.CounterFamily
 	seconds *metrics.HistogramFamily
-	byName  sync.Map // full name of the method → *counted
+	byName  sync.Map // full method name → *methodMetrics
 }
 
 type counted struct {
@@ -23,7 +24,7 @@ type counted struct {
 func newCounters(r *metrics.Registry) *counters {
 	return &counters{
 		calls:   r.Counters("duolog_grpc_calls_total", "Calls of RocketMQ's gRPC clients by name.", "call"),
-		seconds: r.Histograms("duolog_grpc_call_seconds", "Time that calls of RocketMQ's gRPC clients took, waits included.", metrics.Latencies, "call"),
+		seconds: r.Histograms("duolog_grpc_call_seconds", "Duration of calls of RocketMQ's gRPC clients, including waits.", metrics.Latencies, "call"),
 	}
 }
 
@@ -36,7 +37,7 @@ func (c *counters) of(method string) *counted {
 	return fresh.(*counted)
 }
 
-// begin counts a call. The function that it returns notes how long it took.
+// begin counts a call. The returned function records its duration.
 func (c *counted) begin() (end func()) {
 	began := time.Now()
 	c.calls.Inc()

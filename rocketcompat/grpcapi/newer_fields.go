@@ -12,7 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcompat"
 )
 
-// RocketMQ 5.4 and 5.5 have added priorities and lite topics to the protocol. The generated package is older, so they are known here by their numbers.
+// RocketMQ 5.4 and 5.5 added priorities and lite topics to the protocol. The generated package is older, so they are
+// referenced by number.
 const (
 	liteMessage     v2.MessageType = 5
 	priorityMessage v2.MessageType = 6
@@ -43,13 +44,13 @@ func setPriority(p *v2.SystemProperties, priority int32) {
 	p.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, priorityField, protowire.VarintType), uint64(priority)))
 }
 
-// messagingService is the generated service with SyncLiteSubscription, which is refused with a reason.
+// messagingService returns the generated service plus SyncLiteSubscription, which is rejected with an explanation.
 func messagingService() *grpc.ServiceDesc {
 	service := v2.MessagingService_ServiceDesc
 	service.Methods = append(slices.Clone(service.Methods), grpc.MethodDesc{
 		MethodName: "SyncLiteSubscription",
 		Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			return &v2.HeartbeatResponse{Status: statusOf(errLiteTopics)}, decode(&emptypb.Empty{}) // both responses are a status and nothing else
+			return &v2.HeartbeatResponse{Status: statusOf(errLiteTopics)}, decode(&emptypb.Empty{}) // both response types contain only a status
 		},
 	})
 	return &service

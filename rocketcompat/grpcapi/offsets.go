@@ -9,14 +9,14 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Calls of consumers that read queues by offset. Apache's proxy has none of them.
+// Calls of consumers that read queues by offset. Apache RocketMQ's proxy implements none of them.
 
-// about is a command about a queue.
+// queueRequest returns a remoting request for a queue.
 func about(q *v2.MessageQueue, code remoting.RequestCode) *remoting.Command {
 	return remoting.NewRequest(code).Field("topic", nameOf(q.GetTopic())).IntField("queueId", int64(q.GetId())).Field("bname", q.GetBroker().GetName())
 }
 
-// PullMessage reads a queue from an offset on, and waits for messages if there are none. It says where to go on.
+// PullMessage reads a queue from an offset, waiting for messages if there are none, and returns the next offset.
 func (s *service) PullMessage(r *v2.PullMessageRequest, stream v2.MessagingService_PullMessageServer) error {
 	answer := func(err error) error {
 		return stream.Send(&v2.PullMessageResponse{Content: &v2.PullMessageResponse_Status{Status: statusOf(err)}})
@@ -57,17 +57,17 @@ func (c *client) pull(ctx context.Context, r *v2.PullMessageRequest) (*remoting.
 		IntField("sysFlag", int64(remoting.PullSuspend|remoting.PullSubscription)).Field("commitOffset", "0").
 		IntField("suspendTimeoutMillis", max(wait, 0).Milliseconds()).Field("subscription", expression).Field("expressionType", kind).Field("subVersion", "0")).Await(ctx)
 	switch code := remoting.ResponseCode(answer.Code); code {
-	case remoting.Success, remoting.PullNotFound, remoting.PullRetryImmediately: // without messages, too, it says where to go on
+	case remoting.Success, remoting.PullNotFound, remoting.PullRetryImmediately: // the next offset is set even without messages
 		return answer, nil
 	case remoting.PullOffsetMoved:
-		return nil, refuse(v2.Code_ILLEGAL_OFFSET, "the queue has messages from offset %d to %d, none at %d",
+		return nil, refuse(v2.Code_ILLEGAL_OFFSET, "the queue has offsets %d to %d; offset %d is out of range",
 			answer.Reader().Int64("minOffset"), answer.Reader().Int64("maxOffset"), r.GetOffset())
 	default:
 		return nil, &refused{code, answer.Remark}
 	}
 }
 
-// UpdateOffset commits how far a group has read a queue.
+// UpdateOffset commits a group's offset in a queue.
 func (s *service) UpdateOffset(ctx context.Context, r *v2.UpdateOffsetRequest) (*v2.UpdateOffsetResponse, error) {
 	c, err := s.server.client(ctx)
 	if err == nil {
@@ -77,7 +77,7 @@ func (s *service) UpdateOffset(ctx context.Context, r *v2.UpdateOffsetRequest) (
 	return &v2.UpdateOffsetResponse{Status: statusOf(err)}, nil
 }
 
-// GetOffset says how far a group has read a queue.
+// GetOffset returns a group's committed offset in a queue.
 func (s *service) GetOffset(ctx context.Context, r *v2.GetOffsetRequest) (*v2.GetOffsetResponse, error) {
 	offset, err := s.offset(ctx, func() *remoting.Command {
 		return about(r.GetMessageQueue(), remoting.QueryConsumerOffset).Field("consumerGroup", nameOf(r.GetGroup())).Field("setZeroIfNotFound", "false")
@@ -85,7 +85,7 @@ func (s *service) GetOffset(ctx context.Context, r *v2.GetOffsetRequest) (*v2.Ge
 	return &v2.GetOffsetResponse{Status: statusOf(err), Offset: offset}, nil
 }
 
-// QueryOffset finds a queue's beginning, its end, or the first message that was stored at some time or later.
+// QueryOffset returns a queue's start offset, its end offset, or the first offset stored at or after a time.
 func (s *service) QueryOffset(ctx context.Context, r *v2.QueryOffsetRequest) (*v2.QueryOffsetResponse, error) {
 	offset, err := s.offset(ctx, func() *remoting.Command {
 		switch r.GetQueryOffsetPolicy() {

@@ -12,7 +12,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Properties by which brokers know what gRPC clients have fields for (class MessageConst), beside those of package message.
+// Broker properties that correspond to gRPC message fields (class MessageConst), in addition to those of package
+// message.
 const (
 	propertyPrepared  = "TRAN_MSG"
 	propertyProducers = "PGROUP"
@@ -23,15 +24,15 @@ const (
 	propertyDeadID    = "DLQ_ORIGIN_MESSAGE_ID"
 )
 
-// reserved says that a name means something to brokers and to clients of the remoting protocol. Clients can't have it for a property of their own, and don't
-// see it.
+// reserved reports whether a name has a meaning to brokers and remoting clients. Such names cannot be used for user
+// properties and are not delivered as user properties.
 func reserved(name string) bool { return message.IsUserName(name) || message.IsInternalName(name) }
 
-// propertiesOf are a message's properties, encoded (class SendMessageActivity).
+// propertiesOf returns a message's encoded properties (class SendMessageActivity).
 func propertiesOf(m *v2.Message, topic string) string {
 	var all []byte
 	add := func(name, value string) {
-		if value != "" { // readers skip what is empty
+		if value != "" { // decoders skip empty values
 			all = remoting.AppendProperty(all, name, value)
 		}
 	}

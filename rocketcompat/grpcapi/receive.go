@@ -13,17 +13,17 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// How long a consumer may have a message before it says more of it (class ProxyConfig).
+// Limits of the invisible duration (class ProxyConfig), and polling intervals.
 const (
 	shortestInvisible = 10 * time.Second
 	longestInvisible  = 12 * time.Hour
-	// answerTime is kept of a call's time for its answer.
+	// responseMargin is the part of a call's deadline reserved for sending the response.
 	answerTime = 500 * time.Millisecond
-	// brokerTurn is how long a simple consumer waits at one broker before the next one is asked.
+	// brokerTurn is how long a simple consumer's poll waits on one broker before trying the next.
 	brokerTurn = 250 * time.Millisecond
 )
 
-// ReceiveMessage gives a consumer messages that others don't get for a while, and waits for some if there are none (class ReceiveMessageActivity).
+// ReceiveMessage leases messages to a consumer, waiting for some if there are none (class ReceiveMessageActivity).
 func (s *service) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.MessagingService_ReceiveMessageServer) error {
 	answer := func(err error) error {
 		return stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Status{Status: statusOf(err)}})
@@ -44,28 +44,28 @@ func (s *service) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.Messagin
 		}
 	}
 	if err != nil {
-		c.renewals.drop(c, got.lent) // nobody has them
+		c.renewals.drop(c, got.lent) // the client did not receive them
 		return err
 	}
 	now := &v2.ReceiveMessageResponse_DeliveryTimestamp{DeliveryTimestamp: milliseconds(time.Now().UnixMilli())}
 	return stream.Send(&v2.ReceiveMessageResponse{Content: now})
 }
 
-// received is what a call brings.
+// received is the result of a receive call.
 type received struct {
 	messages []*v2.Message
 	lent     []lent
-	answer   *remoting.Command // has the bodies
+	answer   *remoting.Command // owns the memory of the bodies
 }
 
-// release ends the use of an answer's body.
+// release releases the memory of a response's body.
 func release(answer *remoting.Command) {
 	if answer.Memory != nil {
 		answer.Memory.Release()
 	}
 }
 
-// messages goes through those of an answer's body.
+// messages iterates over the messages in a response body.
 func (c *client) messages(body []byte, topic *v2.Resource, each func(m *remoting.Message, out *v2.Message) error) error {
 	for len(body) > 0 {
 		m, rest, err := remoting.DecodeMessage(body)
@@ -87,7 +87,7 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	case r.GetAutoRenew():
 		invisible = renewedFor
 	case invisible < shortestInvisible || invisible > longestInvisible:
-		return nil, refuse(v2.Code_ILLEGAL_INVISIBLE_TIME, "a message can be invisible for %v to %v, not for %v", shortestInvisible, longestInvisible, invisible)
+		return nil, refuse(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between %v and %v, not %v", shortestInvisible, longestInvisible, invisible)
 	}
 	wait := longPollingTime
 	if r.LongPollingTimeout != nil {
@@ -99,7 +99,7 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	}
 	kind, expression := filterOf(r.GetFilterExpression())
 	ordered, queue := c.server.front.GroupSettings(group).Ordered, int64(-1)
-	if ordered && r.GetAutoRenew() { // push consumers ask for each queue by itself; simple ones name any, and mean all
+	if ordered && r.GetAutoRenew() { // push consumers poll each queue; simple consumers name one but mean all
 		queue = int64(r.GetMessageQueue().GetId())
 	}
 	answer, broker, err := c.pop(ctx, until, c.brokersFor(r), func(broker string, wait time.Duration) *remoting.Command {
@@ -117,15 +117,16 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	return c.unpack(answer, r, broker, group, topic, invisible)
 }
 
-// brokersFor lists the brokers to ask, first the one that the consumer names. A push consumer has a call open for each. A simple one names them in
-// turn, and would spend whole long polls at an empty broker while messages wait at another.
+// brokersFor lists the brokers to poll, starting with the one that the consumer names. A push consumer keeps a call
+// open for each broker. A simple consumer names them in turn, and would otherwise spend whole long polls on an empty
+// broker while another has messages.
 func (c *client) brokersFor(r *v2.ReceiveMessageRequest) []string {
 	brokers := []string{r.GetMessageQueue().GetBroker().GetName()}
 	if r.GetAutoRenew() {
 		return brokers
 	}
 	front := c.server.front
-	route, _ := front.Route(front.Endpoint(c.Listener().Name(), c.Local()), nameOf(r.GetMessageQueue().GetTopic())) // the pop says what is wrong
+	route, _ := front.Route(front.Endpoint(c.Listener().Name(), c.Local()), nameOf(r.GetMessageQueue().GetTopic())) // the pop reports any error
 	for _, on := range route.Queues {
 		if on.Broker != brokers[0] && on.Perm&remoting.PermRead != 0 && on.ReadQueues > 0 {
 			brokers = append(brokers, on.Broker)
@@ -134,7 +135,8 @@ func (c *client) brokersFor(r *v2.ReceiveMessageRequest) []string {
 	return brokers
 }
 
-// pop asks brokers in turn until one has messages, or the time is over. Even a single one is asked repeatedly: a forwarded request waits for a second at most.
+// pop polls the brokers in turn until one has messages or the deadline passes. Even a single broker is polled
+// repeatedly, because a forwarded request waits for at most a second.
 func (c *client) pop(
 	ctx context.Context, until time.Time, brokers []string, request func(broker string, wait time.Duration) *remoting.Command,
 ) (*remoting.Command, string, error) {
@@ -148,7 +150,7 @@ func (c *client) pop(
 		}
 		answer, err := c.ask(ctx, request(broker, wait))
 		if !isRefused(err, remoting.PollingTimeout) {
-			if err != nil && broker != brokers[0] { // the consumer has not asked for that one
+			if err != nil && broker != brokers[0] { // the consumer did not request this broker
 				return c.pop(ctx, until, slices.DeleteFunc(brokers, func(b string) bool { return b == broker }), request)
 			}
 			return answer, broker, err
@@ -158,13 +160,13 @@ func (c *client) pop(
 			return nil, "", err
 		default:
 		}
-		if time.Since(began) < min(wait/2, answerTime) || askedAll && time.Until(until) <= 0 { // it does not wait at all, or has waited enough
+		if time.Since(began) < min(wait/2, answerTime) || askedAll && time.Until(until) <= 0 { // the broker did not wait, or the deadline has passed
 			return nil, "", err
 		}
 	}
 }
 
-// unpack takes the messages out of the answer to a pop.
+// unpack extracts the messages from a pop response.
 func (c *client) unpack(answer *remoting.Command, r *v2.ReceiveMessageRequest, broker, group, topic string, invisible time.Duration) (*received, error) {
 	got := &received{answer: answer}
 	fields := answer.Reader()
@@ -177,7 +179,7 @@ func (c *client) unpack(answer *remoting.Command, r *v2.ReceiveMessageRequest, b
 	}
 	err := c.messages(answer.Body, r.GetMessageQueue().GetTopic(), func(m *remoting.Message, out *v2.Message) error {
 		handle.StartOffset, handle.QueueID, handle.Offset, handle.Position = m.QueueOffset, m.QueueID, m.QueueOffset, m.PhysicalOffset
-		text := cmp.Or(out.SystemProperties.GetReceiptHandle(), handle.String()) // a message of a retry topic brings its own
+		text := cmp.Or(out.SystemProperties.GetReceiptHandle(), handle.String()) // a retry topic message carries its own handle
 		out.SystemProperties.ReceiptHandle, out.SystemProperties.InvisibleDuration = proto.String(text), durationpb.New(invisible)
 		got.messages = append(got.messages, out)
 		got.lent = append(got.lent, lent{group: group, topic: topic, handle: text})

@@ -10,26 +10,27 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// Push consumers have messages for as long as they work on them: the node to which one is connected says for it that it still does (class
-// ReceiptHandleProcessor). When the consumer leaves, others get its messages at once; when the node goes, after renewedFor at most.
+// A push consumer keeps its messages for as long as it processes them: its node renews the leases on its behalf (class
+// ReceiptHandleProcessor). If the consumer disconnects, the messages are redelivered promptly; if the node fails, after
+// at most renewedFor.
 
 const (
-	renewedFor  = time.Minute      // how long a message is invisible, each time
-	renewBefore = 30 * time.Second // how long before its end that is said anew
-	renewLimit  = 3 * time.Hour    // after which a consumer is taken to hang
+	renewedFor  = time.Minute      // lease duration per renewal
+	renewBefore = 30 * time.Second // renew when less than this remains
+	renewLimit  = 3 * time.Hour    // after this, the consumer is considered stuck
 	renewTick   = 5 * time.Second
-	// returnAfter is when others get a message that a consumer has left behind.
+	// returnAfter is the redelivery delay for messages that a consumer has abandoned.
 	returnAfter = time.Second
-	// returnTime bounds how long a node tries to say so.
+	// returnTime is the timeout for returning such messages.
 	returnTime = 5 * time.Second
-	// settledAtOnce is how many messages are acknowledged, renewed or returned at a time.
+	// maxConcurrentAcks limits the messages that are acknowledged, renewed or returned concurrently.
 	settledAtOnce = 32
 )
 
-// renewals are the messages that a client has and that are renewed for it.
+// renewals holds a client's automatically renewed leases.
 type renewals struct {
 	mu   sync.Mutex
-	lent map[string]*renewal // guarded by mu; by their handles
+	lent map[string]*renewal // guarded by mu; by handle
 }
 
 type renewal struct {
@@ -55,7 +56,7 @@ func (r *renewals) remove(handle string) {
 	delete(r.lent, handle)
 }
 
-// due returns what has to be renewed now, and forgets what a consumer has had for too long.
+// due returns the leases that must be renewed now, and drops those older than renewLimit.
 func (r *renewals) due(now time.Time) []lent {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,7 +80,7 @@ func (r *renewals) renewed(handle string, now time.Time) {
 	}
 }
 
-// renew renews a client's messages. One that the client does not have any more is forgotten; what fails otherwise is tried again.
+// renew renews a client's leases. A lost lease is dropped; other failures are retried on the next tick.
 func (r *renewals) renew(ctx context.Context, c *client) {
 	each(r.due(time.Now()), func(l lent) {
 		now := time.Now()
@@ -92,17 +93,17 @@ func (r *renewals) renew(ctx context.Context, c *client) {
 	})
 }
 
-// drop gives messages back that a client has not got, or that it leaves behind.
+// drop returns messages that a client did not receive or has abandoned.
 func (r *renewals) drop(c *client, left []lent) {
 	ctx, cancel := context.WithTimeout(context.Background(), returnTime)
 	defer cancel()
 	each(left, func(l lent) {
 		r.remove(l.handle)
-		_ = c.hide(ctx, &l, returnAfter) // else they come back when their time is over
+		_ = c.hide(ctx, &l, returnAfter) // on failure, they are redelivered when the lease expires
 	})
 }
 
-// end gives back all that a client has.
+// end returns all of a client's messages.
 func (r *renewals) end(c *client) {
 	r.mu.Lock()
 	var left []lent
@@ -115,7 +116,7 @@ func (r *renewals) end(c *client) {
 	}
 }
 
-// each does something about several messages at a time, so that their commands share a sync of the log.
+// each calls f concurrently for several messages, so that their commands share a log sync.
 func each[T any](all []T, f func(T)) {
 	if len(all) == 1 {
 		f(all[0])
@@ -126,10 +127,10 @@ func each[T any](all []T, f func(T)) {
 	for i := range all {
 		g.Go(func() error { f(all[i]); return nil })
 	}
-	_ = g.Wait() // no f fails
+	_ = g.Wait() // f returns no errors
 }
 
-// renew renews the messages of all clients until the server is closed.
+// renew renews the leases of all clients until the server is closed.
 func (s *Server) renew() {
 	tick := time.NewTicker(renewTick)
 	defer tick.Stop()
@@ -139,7 +140,7 @@ func (s *Server) renew() {
 		case <-s.closed:
 			return
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), renewTick) // a shard without a majority must not hold up the next round
+		ctx, cancel := context.WithTimeout(context.Background(), renewTick) // a shard without a quorum must not delay the next round
 		var renewing sync.WaitGroup
 		s.clients.Range(func(key, _ any) bool {
 			c := key.(*client)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestRenewals: a message is renewed in time, again and again, until its consumer is through with it or is taken to hang.
+// TestRenewals checks that a lease is renewed in time until its consumer finishes or is considered stuck.
 func TestRenewals(t *testing.T) {
 	var r renewals
 	r.add([]lent{{handle: "a"}, {handle: "b"}})

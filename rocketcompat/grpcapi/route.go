@@ -11,16 +11,16 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// service is MessagingService; its calls are in files by their subject.
+// service implements MessagingService. Its methods are grouped in files by subject.
 type service struct {
 	v2.UnimplementedMessagingServiceServer
 	server *Server
 }
 
-// templateTopic has a route for topics that do not exist yet and that their first message creates.
+// templateTopic provides the route for topics that will be auto-created by their first message.
 const templateTopic = "TBW102"
 
-// route is where a topic's queues are, or would be.
+// route returns a topic's route, or the template's if the topic does not exist yet.
 func (c *client) route(ctx context.Context, topic string) (route remoting.TopicRoute, err error) {
 	ask := func(topic string) error {
 		return c.askFor(ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic), &route)
@@ -32,7 +32,8 @@ func (c *client) route(ctx context.Context, topic string) (route remoting.TopicR
 	return route, err
 }
 
-// QueryRoute tells a client where a topic's queues are: all at the address by which it came in, since this node forwards what others lead.
+// QueryRoute returns a topic's queues. All have the address to which the client connected, because this node forwards
+// requests to other leaders.
 func (s *service) QueryRoute(ctx context.Context, r *v2.QueryRouteRequest) (*v2.QueryRouteResponse, error) {
 	c, err := s.server.client(ctx)
 	if err != nil {
@@ -55,7 +56,7 @@ func (s *service) QueryRoute(ctx context.Context, r *v2.QueryRouteRequest) (*v2.
 	return answer, nil
 }
 
-// endpoints are those by which the client came in. If it does not say, its connection does.
+// endpoints returns the endpoints in the client's request or, if there are none, the connection's local address.
 func (c *client) endpoints(asked *v2.Endpoints) *v2.Endpoints {
 	if len(asked.GetAddresses()) > 0 {
 		return asked
@@ -67,7 +68,8 @@ func (c *client) endpoints(asked *v2.Endpoints) *v2.Endpoints {
 	return &v2.Endpoints{Scheme: scheme, Addresses: []*v2.Address{{Host: local.Addr().WithZone("").String(), Port: int32(local.Port())}}}
 }
 
-// permissions are those of each queue that a broker has of a topic. Those that are for one kind of client alone come first (class RouteActivity).
+// permissions returns the permission of each of a topic's queues on a broker. Read-only and write-only queues come
+// first (class RouteActivity).
 func permissions(on *remoting.QueueData) []v2.Permission {
 	read, write := on.ReadQueues, on.WriteQueues
 	if on.Perm&remoting.PermRead == 0 {
@@ -90,7 +92,7 @@ func permissions(on *remoting.QueueData) []v2.Permission {
 	return all
 }
 
-// messageTypes are the types that a topic takes, by its config message.type.
+// messageTypes returns the message types that a topic accepts, given its message.type config.
 func messageTypes(config string) []v2.MessageType {
 	switch config {
 	case image.NormalMessages:
@@ -107,7 +109,8 @@ func messageTypes(config string) []v2.MessageType {
 	return []v2.MessageType{v2.MessageType_NORMAL, v2.MessageType_FIFO, v2.MessageType_DELAY, v2.MessageType_TRANSACTION, priorityMessage}
 }
 
-// QueryAssignment tells a push consumer where to ask for messages: at each broker for those of any queue, or of each queue if the group consumes in order.
+// QueryAssignment returns a push consumer's assignments: one per broker, covering all queues, or one per queue if the
+// group consumes in order.
 func (s *service) QueryAssignment(ctx context.Context, r *v2.QueryAssignmentRequest) (*v2.QueryAssignmentResponse, error) {
 	c, err := s.server.client(ctx)
 	if err != nil {
@@ -136,7 +139,7 @@ func (s *service) QueryAssignment(ctx context.Context, r *v2.QueryAssignmentRequ
 		}
 	}
 	if len(answer.Assignments) == 0 {
-		answer.Status = statusOf(refuse(v2.Code_FORBIDDEN, "topic %q has no queue that may be read", r.GetTopic().GetName()))
+		answer.Status = statusOf(refuse(v2.Code_FORBIDDEN, "topic %q has no readable queue", r.GetTopic().GetName()))
 	}
 	return answer, nil
 }

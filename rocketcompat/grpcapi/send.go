@@ -15,11 +15,11 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Bounds of a message (class ProxyConfig), beside its body's.
+// Limits of a message other than its body size (class ProxyConfig).
 const (
 	maxUserProperties = 128
-	maxPropertyBytes  = 16 << 10 // with tag and keys
-	maxGroupBytes     = 64       // of the name of a message group
+	maxPropertyBytes  = 16 << 10 // including tag and keys
+	maxGroupBytes     = 64       // length of a message group name
 )
 
 // SendMessage stores messages of one topic (class SendMessageActivity).
@@ -44,17 +44,17 @@ func (s *service) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v
 	return answer, nil
 }
 
-// together is the status of several results, of which all is that of those before this one.
+// combineStatus merges one result's status into all, the combined status of the earlier results.
 func together(all, one *v2.Status) *v2.Status {
 	if all == nil || all.Code == one.Code {
 		return one
 	}
-	return &v2.Status{Code: v2.Code_MULTIPLE_RESULTS, Message: "some failed, and others did not; the entries tell"}
+	return &v2.Status{Code: v2.Code_MULTIPLE_RESULTS, Message: "results differ; see the status of each entry"}
 }
 
 func (s *service) checkMessages(messages []*v2.Message) error {
 	if len(messages) == 0 {
-		return refuse(v2.Code_MESSAGE_CORRUPTED, "no message is sent")
+		return refuse(v2.Code_MESSAGE_CORRUPTED, "the request contains no messages")
 	}
 	takes := s.server.front.MessageType(nameOf(messages[0].GetTopic()))
 	for _, m := range messages {
@@ -63,11 +63,11 @@ func (s *service) checkMessages(messages []*v2.Message) error {
 			return errLiteTopics
 		}
 		if kind != v2.MessageType_MESSAGE_TYPE_UNSPECIFIED && !slices.Contains(messageTypes(takes), kind) {
-			return refuse(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "topic %q takes messages of type %s (message.type), this one is of type %v",
+			return refuse(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "topic %q accepts messages of type %s (message.type), but this message has type %v",
 				m.GetTopic().GetName(), takes, kind)
 		}
 		if nameOf(m.GetTopic()) != nameOf(messages[0].GetTopic()) {
-			return refuse(v2.Code_MESSAGE_CORRUPTED, "messages of several topics are sent at once")
+			return refuse(v2.Code_MESSAGE_CORRUPTED, "all messages of a request must have the same topic")
 		}
 		if err := checkMessage(m); err != nil {
 			return err
@@ -76,7 +76,8 @@ func (s *service) checkMessages(messages []*v2.Message) error {
 	return nil
 }
 
-// checkMessage refuses what would not come out as it went in, and what upstream refuses. How long a body may be, the front knows.
+// checkMessage rejects messages that would not round-trip unchanged, and those that Apache RocketMQ rejects. The front
+// checks the body size.
 func checkMessage(m *v2.Message) error {
 	p := m.GetSystemProperties()
 	bytes := len(p.GetTag()) + len(strings.Join(p.GetKeys(), " "))
@@ -108,7 +109,7 @@ func checkMessage(m *v2.Message) error {
 	return nil
 }
 
-// send begins to store a message. The function that it returns waits for the end.
+// send starts storing a message. The returned function waits for the result.
 func (c *client) send(ctx context.Context, m *v2.Message) func() *v2.SendResultEntry {
 	p, topic := m.GetSystemProperties(), nameOf(m.GetTopic())
 	failed := func(err error) func() *v2.SendResultEntry {
@@ -155,18 +156,18 @@ func (c *client) send(ctx context.Context, m *v2.Message) func() *v2.SendResultE
 	}
 }
 
-// queueFor chooses a queue of a topic that takes messages: that of the message's group, or any.
+// queueFor selects a writable queue of a topic: the one for the message's group, or a random one.
 func (c *client) queueFor(topic string, group *string) (broker string, queue int, err error) {
 	front := c.server.front
 	via := front.Endpoint(c.Listener().Name(), c.Local())
 	route, err := front.Route(via, topic)
-	if err != nil { // the first message may create it, as this one says
+	if err != nil { // the send may auto-create the topic from the template
 		route, err = front.Route(via, templateTopic)
 	}
 	if err != nil {
-		return "", -1, nil // the front says what is wrong
+		return "", -1, nil // the front reports the error
 	}
-	if group != nil { // its messages must not move to another queue while a broker elects a leader
+	if group != nil { // a message group must not move to another queue while a broker elects a leader
 		if queues := front.WriteQueues(topic); queues != nil {
 			route.Queues = queues
 		}
@@ -182,7 +183,7 @@ func (c *client) queueFor(topic string, group *string) (broker string, queue int
 		all += writes(&route.Queues[i])
 	}
 	if all == 0 {
-		return "", 0, refuse(v2.Code_FORBIDDEN, "topic %q has no queue that takes messages at the moment", topic)
+		return "", 0, refuse(v2.Code_FORBIDDEN, "topic %q currently has no writable queue", topic)
 	}
 	if group != nil {
 		queue = jump(uint64(message.TagHash(*group)), all)
@@ -199,7 +200,8 @@ func (c *client) queueFor(topic string, group *string) (broker string, queue int
 	return "", -1, nil // not reached
 }
 
-// jump chooses one of n so that few choices change when n grows (Lamping and Veach, "A Fast, Minimal Memory, Consistent Hash Algorithm").
+// jump maps a key to one of n buckets so that few keys move when n grows (Lamping and Veach, "A Fast, Minimal Memory,
+// Consistent Hash Algorithm").
 func jump(key uint64, n int) int {
 	chosen, next := int64(-1), int64(0)
 	for next < int64(n) {
@@ -210,7 +212,7 @@ func jump(key uint64, n int) int {
 	return int(chosen)
 }
 
-// RecallMessage takes a delayed message back.
+// RecallMessage cancels a delayed message.
 func (s *service) RecallMessage(ctx context.Context, r *v2.RecallMessageRequest) (*v2.RecallMessageResponse, error) {
 	c, err := s.server.client(ctx)
 	if err != nil {

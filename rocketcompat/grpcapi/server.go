@@ -19,13 +19,13 @@ import (
 	"github.com/duolog/duolog/rocketcompat"
 )
 
-// Options are the settings and bounds of a Server. Zero values mean the defaults.
+// Options configures a Server. Zero values select the defaults.
 type Options struct {
-	MaxRequestBytes int           // of one call. Default 8 MiB
-	MaxCalls        int           // under way on one connection. Default 1024
-	IdleTimeout     time.Duration // after which a connection without calls is closed. Default 2 minutes
+	MaxRequestBytes int           // per call. Default 8 MiB
+	MaxCalls        int           // in flight per connection. Default 1024
+	IdleTimeout     time.Duration // closes a connection without calls. Default 2 minutes
 	Logger          *slog.Logger
-	Metrics         *metrics.Registry // nil: counted, shown nowhere
+	Metrics         *metrics.Registry // nil: metrics are not exported
 }
 
 func (o Options) withDefaults() Options {
@@ -45,25 +45,26 @@ func (o Options) withDefaults() Options {
 }
 
 const (
-	// pingAfter is how long a client may be silent before it is asked whether it still is there, and pingWait how long it has to answer.
+	// pingAfter is the idle time before the server sends a keepalive ping, and pingWait is the ping timeout.
 	pingAfter = 30 * time.Second
 	pingWait  = 20 * time.Second
-	// pingsApart is how often clients may ask that.
+	// minPingInterval is the minimum interval allowed between client pings.
 	pingsApart = time.Second
-	// callWorkers goroutines serve call after call, so their stacks need not grow each time. Further calls get new ones.
+	// callWorkers is the number of long-lived goroutines that serve calls, which avoids regrowing a stack for each.
+	// Further calls get new goroutines.
 	callWorkers = 128
 	// handshakeTime bounds the wait for HTTP/2's first frames.
 	handshakeTime = 10 * time.Second
 )
 
-// Server serves the connections that a listener gives to its Serve.
+// Server serves the connections that a listener passes to Serve.
 type Server struct {
 	front    *rocketcompat.Front
 	opts     Options
 	log      *slog.Logger
 	counts   *counters
 	grpc     *grpc.Server
-	accepted chan *connection // on their way to grpc
+	accepted chan *connection // hands connections to the gRPC server
 	clients  sync.Map         // *client → nil
 	closed   chan struct{}
 	drain    sync.Once
@@ -71,7 +72,7 @@ type Server struct {
 	running  sync.WaitGroup
 }
 
-// NewServer returns a server of a front's operations and starts its goroutines.
+// NewServer returns a gRPC server for a front and starts its goroutines.
 func NewServer(front *rocketcompat.Front, o Options) *Server {
 	o = o.withDefaults()
 	s := &Server{
@@ -85,19 +86,19 @@ func NewServer(front *rocketcompat.Front, o Options) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingsApart, PermitWithoutStream: true}),
 	)
 	s.grpc.RegisterService(messagingService(), &service{server: s})
-	s.running.Go(func() { _ = s.grpc.Serve((*handedOver)(s)) }) // it ends by Close
+	s.running.Go(func() { _ = s.grpc.Serve((*handedOver)(s)) }) // returns on Close
 	s.running.Go(s.renew)
 	return s
 }
 
-// Close ends all connections and the server's goroutines.
+// Close closes all connections and stops the server's goroutines.
 func (s *Server) Close() {
 	s.close.Do(func() { close(s.closed) })
 	s.grpc.Stop()
 	s.running.Wait()
 }
 
-// Serve serves a connection until it ends. It is a wire.Handler.
+// Serve serves a connection until it closes. It is a wire.Handler.
 func (s *Server) Serve(w *wire.Conn) error {
 	stream, err := w.Stream()
 	if err != nil {
@@ -125,7 +126,7 @@ func (s *Server) Serve(w *wire.Conn) error {
 	return wire.ErrDraining
 }
 
-// handedOver is the listener from which grpc takes the connections.
+// handoffListener is the net.Listener from which the gRPC server accepts connections.
 type handedOver Server
 
 func (l *handedOver) Accept() (net.Conn, error) {
@@ -137,7 +138,7 @@ func (l *handedOver) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept.
+// Close unblocks Accept.
 func (l *handedOver) Close() error {
 	l.close.Do(func() { close(l.closed) })
 	return nil
@@ -145,7 +146,7 @@ func (l *handedOver) Close() error {
 
 func (l *handedOver) Addr() net.Addr { return &net.TCPAddr{} }
 
-// unary counts calls, and turns a panic into the end of one. None is expected; others must not pay for it.
+// unary counts calls and converts a panic into an error, so that it does not affect other calls.
 func (s *Server) unary(ctx context.Context, r any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (answer any, err error) {
 	end, err := s.begin(ctx, info.FullMethod)
 	if err != nil {
@@ -166,11 +167,11 @@ func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 	return next(srv, stream)
 }
 
-// begin counts a call, and holds up the end of its connection until it has ended itself.
+// begin counts a call and delays the cleanup of its connection until the call has finished.
 func (s *Server) begin(ctx context.Context, method string) (end func(), err error) {
 	c := connectionOf(ctx)
 	if c == nil || !c.enter() {
-		return nil, status.Error(codes.Unavailable, "the connection has ended")
+		return nil, status.Error(codes.Unavailable, "the connection is closed")
 	}
 	counted := s.counts.of(method).begin()
 	return func() {

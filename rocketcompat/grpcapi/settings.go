@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// What clients are told to go by; upstream's defaults (class ProxyConfig).
+// Settings sent to clients, with Apache RocketMQ's defaults (class ProxyConfig).
 const (
 	sendAttempts     = 3
 	firstSendWait    = 10 * time.Millisecond
@@ -22,7 +22,8 @@ const (
 	sendWaitMultiply = 2
 )
 
-// agree takes in what a client says of itself, and returns its settings as they are to be (class GrpcClientSettingsManager).
+// negotiate registers a client from the settings that it reports, and returns the settings that it must use (class
+// GrpcClientSettingsManager).
 func (c *client) agree(ctx context.Context, said *v2.Settings) (*v2.Settings, error) {
 	if said.GetClientType() > v2.ClientType_PULL_CONSUMER {
 		return nil, errLiteTopics
@@ -32,7 +33,7 @@ func (c *client) agree(ctx context.Context, said *v2.Settings) (*v2.Settings, er
 	switch is := settings.GetPubSub().(type) {
 	case *v2.Settings_Publishing:
 		for _, topic := range is.Publishing.GetTopics() {
-			beat.Producers = append(beat.Producers, remoting.ProducerData{Group: nameOf(topic)}) // which is asked about transactions there
+			beat.Producers = append(beat.Producers, remoting.ProducerData{Group: nameOf(topic)}) // this group receives the topic's transaction checks
 		}
 		is.Publishing.MaxBodySize = c.server.front.Options().Topics.MaxMessageBytes
 		is.Publishing.ValidateMessageType = true
@@ -48,7 +49,7 @@ func (c *client) agree(ctx context.Context, said *v2.Settings) (*v2.Settings, er
 		is.Subscription.LongPollingTimeout = durationpb.New(longPollingTime)
 		settings.BackoffPolicy = c.retryPolicy(&terms)
 	default:
-		return nil, refuse(v2.Code_BAD_REQUEST, "the settings say neither what the client publishes nor what it subscribes to")
+		return nil, refuse(v2.Code_BAD_REQUEST, "the settings contain neither publishing nor subscription")
 	}
 	settings.Metric = &v2.Metric{}
 	body := remoting.EncodeBody(beat)
@@ -73,7 +74,7 @@ func consumerOf(group string, kind v2.ClientType, s *v2.Subscription) remoting.C
 	return data
 }
 
-// filterOf is an expression in the remoting protocol's words.
+// filterOf converts a filter expression to its remoting form.
 func filterOf(f *v2.FilterExpression) (kind, expression string) {
 	if f.GetType() == v2.FilterType_SQL {
 		return "SQL92", f.GetExpression()
@@ -84,7 +85,7 @@ func filterOf(f *v2.FilterExpression) (kind, expression string) {
 	return "TAG", f.GetExpression()
 }
 
-// retryPolicy says after how long push consumers want a message again that they have failed to consume.
+// retryPolicy returns the backoff that push consumers apply to failed messages.
 func (c *client) retryPolicy(terms *controller.GroupSettings) *v2.RetryPolicy {
 	policy := &v2.RetryPolicy{MaxAttempts: terms.RetryMax + 1}
 	if p := terms.Retry; p.Initial > 0 {
@@ -112,7 +113,7 @@ func (c *client) heartbeat(ctx context.Context, body []byte) error {
 	return err
 }
 
-// Heartbeat says that a client still is there. What it is, its settings have said.
+// Heartbeat keeps a client registered, using the settings that it reported earlier.
 func (s *service) Heartbeat(ctx context.Context, _ *v2.HeartbeatRequest) (*v2.HeartbeatResponse, error) {
 	c, err := s.server.client(ctx)
 	if err != nil {
@@ -129,7 +130,7 @@ func (s *service) Heartbeat(ctx context.Context, _ *v2.HeartbeatRequest) (*v2.He
 	return &v2.HeartbeatResponse{Status: statusOf(err)}, nil
 }
 
-// NotifyClientTermination says that a client leaves.
+// NotifyClientTermination unregisters a client that is shutting down.
 func (s *service) NotifyClientTermination(ctx context.Context, _ *v2.NotifyClientTerminationRequest) (*v2.NotifyClientTerminationResponse, error) {
 	c, err := s.server.client(ctx)
 	if err == nil {

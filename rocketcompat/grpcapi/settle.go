@@ -10,13 +10,13 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// errAnswer is for answers of other nodes that make no sense.
-var errAnswer = errors.New("another node's answer is not understood")
+// errBadResponse is returned for a malformed response from another node.
+var errAnswer = errors.New("malformed response from another node")
 
-// lent is a message that a consumer has.
+// lease identifies a message that is in flight to a consumer.
 type lent struct{ group, topic, handle string }
 
-// request is a command about the message.
+// request returns a remoting request for the message.
 func (l *lent) request(code remoting.RequestCode) (*remoting.Command, error) {
 	h, err := remoting.ParsePopHandle(l.handle)
 	if err != nil {
@@ -36,11 +36,11 @@ func (c *client) ack(ctx context.Context, l *lent) error {
 	return err
 }
 
-// AckMessage says that messages have been consumed (class AckMessageActivity).
+// AckMessage acknowledges consumed messages (class AckMessageActivity).
 func (s *service) AckMessage(ctx context.Context, r *v2.AckMessageRequest) (*v2.AckMessageResponse, error) {
 	c, err := s.server.client(ctx)
 	if err == nil && len(r.GetEntries()) == 0 {
-		err = refuse(v2.Code_BAD_REQUEST, "no message is named")
+		err = refuse(v2.Code_BAD_REQUEST, "the request contains no entries")
 	}
 	if err != nil {
 		return &v2.AckMessageResponse{Status: statusOf(err)}, nil
@@ -58,7 +58,7 @@ func (s *service) AckMessage(ctx context.Context, r *v2.AckMessageRequest) (*v2.
 	return answer, nil
 }
 
-// hide makes a message invisible for so long from now on.
+// setInvisible makes a message invisible for the given duration from now.
 func (c *client) hide(ctx context.Context, l *lent, lasts time.Duration) error {
 	r, err := l.request(remoting.ChangeMessageInvisibleTime)
 	if err != nil {
@@ -68,12 +68,12 @@ func (c *client) hide(ctx context.Context, l *lent, lasts time.Duration) error {
 	return err
 }
 
-// ChangeInvisibleDuration says that a consumer needs longer, or has failed and wants the message again after a while. The handle stays the same.
+// ChangeInvisibleDuration extends a lease, or delays redelivery after a failure. The handle does not change.
 func (s *service) ChangeInvisibleDuration(ctx context.Context, r *v2.ChangeInvisibleDurationRequest) (*v2.ChangeInvisibleDurationResponse, error) {
 	c, err := s.server.client(ctx)
 	lasts := r.GetInvisibleDuration().AsDuration()
 	if err == nil && (lasts < 0 || lasts > longestInvisible) {
-		err = refuse(v2.Code_ILLEGAL_INVISIBLE_TIME, "a message can be invisible for up to %v, not for %v", longestInvisible, lasts)
+		err = refuse(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between 0 and %v, not %v", longestInvisible, lasts)
 	}
 	if err == nil {
 		c.renewals.remove(r.GetReceiptHandle())
@@ -82,7 +82,7 @@ func (s *service) ChangeInvisibleDuration(ctx context.Context, r *v2.ChangeInvis
 	return &v2.ChangeInvisibleDurationResponse{Status: statusOf(err), ReceiptHandle: r.GetReceiptHandle()}, nil
 }
 
-// ForwardMessageToDeadLetterQueue stores a message among its group's dead letters (class ForwardMessageToDLQActivity).
+// ForwardMessageToDeadLetterQueue moves a message to its group's dead-letter topic (class ForwardMessageToDLQActivity).
 func (s *service) ForwardMessageToDeadLetterQueue(
 	ctx context.Context, r *v2.ForwardMessageToDeadLetterQueueRequest,
 ) (*v2.ForwardMessageToDeadLetterQueueResponse, error) {
@@ -93,7 +93,8 @@ func (s *service) ForwardMessageToDeadLetterQueue(
 	return &v2.ForwardMessageToDeadLetterQueueResponse{Status: statusOf(err)}, nil
 }
 
-// bury stores the dead letter first: what goes wrong between the two brings the message again, and the letter is stored once.
+// deadLetter stores the dead letter before it acknowledges the message. A failure in between causes a redelivery, and
+// the dead letter is stored only once.
 func (c *client) bury(ctx context.Context, l *lent) error {
 	h, err := remoting.ParsePopHandle(l.handle)
 	if err != nil {

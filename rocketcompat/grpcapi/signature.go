@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/kraft/authorizer"
 )
 
-// identify finds out who makes a call (class AuthenticationPipeline).
+// identify authenticates a call (class AuthenticationPipeline).
 func (c *connection) identify(ctx context.Context) (principal string, err error) {
 	s := parseSignature(header(ctx, "authorization"))
 	from := authorizer.Client{Principal: c.wire.Principal(), Address: c.Remote().Addr(), Listener: c.Listener().Name()}
@@ -23,10 +23,10 @@ func (c *connection) identify(ctx context.Context) (principal string, err error)
 	return principal, nil
 }
 
-// signature is that of a call; the zero value is none.
+// signature is a call's signature. The zero value means unsigned.
 type signature struct{ accessKey, hex string }
 
-// parseSignature reads the header authorization. Credential may have more behind the access key:
+// parseSignature parses the authorization header. Credential may have a suffix after the access key:
 //
 //	MQv2-HMAC-SHA1 Credential=alice/region/service, SignedHeaders=x-mq-date-time, Signature=…
 func parseSignature(authorization string) (s signature) {
@@ -45,7 +45,7 @@ func parseSignature(authorization string) (s signature) {
 	return s
 }
 
-// fits says whether a secret key has made the signature. Clients sign the time at which they call, and nothing else.
+// verify reports whether a secret key produced the signature. Clients sign only the time of the call.
 func (s signature) fits(time, secret string) bool {
 	given, err := hex.DecodeString(s.hex)
 	mac := hmac.New(sha1.New, []byte(secret))

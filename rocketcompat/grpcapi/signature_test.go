@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzSignature: a header fits exactly if it has the HMAC of the time, in either case of letters.
+// FuzzSignature checks that a header verifies exactly if it contains the HMAC of the time, in upper or lower case.
 func FuzzSignature(f *testing.F) {
 	const time, secret, right = "20260102T030405Z", "pencil", "0128363a94438b034ff0253053b0d45e35636fb8"
 	const before = "MQv2-HMAC-SHA1 Credential=alice/region/service, SignedHeaders=x-mq-date-time, Signature="

@@ -11,9 +11,9 @@ import (
 	"github.com/duolog/duolog/rocketcompat"
 )
 
-// Calls are answered with a status of their own. gRPC's is for what breaks a stream.
+// Responses carry their own status field. The gRPC status is used only for errors that end a stream.
 
-// refusal is a call's answer that was decided here.
+// rejection is an error raised by this package, with its status code.
 type refusal struct {
 	code     v2.Code
 	sentence string
@@ -25,7 +25,7 @@ func refuse(code v2.Code, format string, args ...any) error {
 	return &refusal{code, fmt.Sprintf(format, args...)}
 }
 
-// refused is an answer of the front that is no success.
+// frontError is a response of the front with a code other than Success.
 type refused struct {
 	code   remoting.ResponseCode
 	remark string
@@ -38,7 +38,8 @@ func isRefused(err error, code remoting.ResponseCode) bool {
 	return errors.As(err, &r) && r.code == code
 }
 
-// codesOf are the front's codes as gRPC clients know them (class ResponseBuilder). All others mean INTERNAL_SERVER_ERROR, after which clients try again.
+// codesOf maps the front's response codes to gRPC client codes (class ResponseBuilder). All others become
+// INTERNAL_SERVER_ERROR, which clients retry.
 var codesOf = map[remoting.ResponseCode]v2.Code{
 	remoting.SystemBusy:                v2.Code_TOO_MANY_REQUESTS,
 	remoting.PollingFull:               v2.Code_TOO_MANY_REQUESTS,
@@ -55,7 +56,7 @@ var codesOf = map[remoting.ResponseCode]v2.Code{
 	remoting.PollingTimeout:            v2.Code_MESSAGE_NOT_FOUND,
 }
 
-// statusOf explains any error; nil is success.
+// statusOf converts any error to a status. nil is OK.
 func statusOf(err error) *v2.Status {
 	var own *refusal
 	var front *refused

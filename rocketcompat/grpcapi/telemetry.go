@@ -12,10 +12,10 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// maxCommands bounds what waits for a client to read it.
+// maxCommands limits the commands queued for a client.
 const maxCommands = 64
 
-// Telemetry carries what a client and its node tell each other, as long as the client lives: its settings, and questions about transactions.
+// Telemetry is a client's long-lived bidirectional stream. It carries settings and transaction checks.
 func (s *service) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 	ctx := stream.Context()
 	c, err := s.server.client(ctx)
@@ -26,7 +26,7 @@ func (s *service) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 	c.listens(toClient)
 	defer c.deafens(toClient)
 	heard, ended := make(chan *v2.TelemetryCommand), make(chan error, 1)
-	go func() { // it ends with the stream
+	go func() { // exits with the stream
 		for {
 			command, err := stream.Recv()
 			if err != nil {
@@ -63,12 +63,13 @@ func (s *service) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 			}
 			return err
 		case <-c.Draining():
-			return status.Error(codes.Unavailable, "this node is about to stop")
+			return status.Error(codes.Unavailable, "this node is shutting down")
 		}
 	}
 }
 
-// streamError ends a stream for a reason that the client can do something about, or not (class ClientActivity).
+// streamError converts an error to the gRPC status that ends a stream, distinguishing client errors from server errors
+// (class ClientActivity).
 func streamError(err error) error {
 	s := statusOf(err)
 	if s.Code >= v2.Code_BAD_REQUEST && s.Code < v2.Code_INTERNAL_ERROR {
@@ -83,7 +84,7 @@ func (c *client) listens(toClient chan *v2.TelemetryCommand) {
 	c.telemetry = toClient
 }
 
-// deafens notes that a stream has ended. There may be a newer one.
+// detachStream records that a stream has ended, unless a newer one has replaced it.
 func (c *client) deafens(toClient chan *v2.TelemetryCommand) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,7 +93,7 @@ func (c *client) deafens(toClient chan *v2.TelemetryCommand) {
 	}
 }
 
-// hear takes in what a client tells, and returns what to answer; nil: nothing.
+// handleCommand handles a command from the client and returns the response, or nil if there is none.
 func (c *client) hear(ctx context.Context, command *v2.TelemetryCommand) (*v2.TelemetryCommand, error) {
 	said, ok := command.GetCommand().(*v2.TelemetryCommand_Settings)
 	if !ok {
@@ -106,7 +107,7 @@ func (c *client) hear(ctx context.Context, command *v2.TelemetryCommand) (*v2.Te
 	return &v2.TelemetryCommand{Status: statusOf(nil), Command: &v2.TelemetryCommand_Settings{Settings: settings}}, nil
 }
 
-// tell has a command sent to the client. It does not wait.
+// enqueue queues a command for the client. It does not block.
 func (c *client) tell(command *v2.TelemetryCommand) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,10 +122,10 @@ func (c *client) tell(command *v2.TelemetryCommand) error {
 	}
 }
 
-// Push sends the client a one-way request of the front, as far as there is one like it.
+// Push sends the client the gRPC equivalent of a one-way request, if there is one.
 func (c *client) Push(request *remoting.Command) error {
 	if remoting.RequestCode(request.Code) != remoting.CheckTransactionState {
-		return nil // that others have come or gone does not matter to who pops, and nobody has offsets to reset
+		return nil // POP consumers need neither membership nor offset reset notifications
 	}
 	question, err := c.server.question(request)
 	if err != nil {

@@ -11,11 +11,12 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// transaction is what a transaction's id says: where the prepared message is. So any node can end it, and none has to remember it.
+// transaction is a decoded transaction id. It locates the prepared message, so any node can end the transaction without
+// stored state.
 type transaction struct {
-	number   int64 // of the prepared message, or of the question about it
+	number   int64 // number of the prepared message, or of its check
 	position int64
-	asked    bool // it is of a question
+	asked    bool // the id comes from a transaction check
 	broker   string
 }
 
@@ -35,12 +36,12 @@ func parseTransaction(id string) (t transaction, err error) {
 		}
 	}
 	if len(fields) != 4 || err != nil {
-		return t, refuse(v2.Code_INVALID_TRANSACTION_ID, "transaction id %q is not one that a send of a transactional message returned", id)
+		return t, refuse(v2.Code_INVALID_TRANSACTION_ID, "invalid transaction id %q: use the id returned by the send of a transactional message", id)
 	}
 	return t, nil
 }
 
-// transactionOf is the id of a transaction whose message was stored. The offset message id has the message's position.
+// transactionOf returns the transaction id of a stored message. Its position comes from the offset message id.
 func transactionOf(messageID string, number int64, broker string) (string, error) {
 	_, position, err := remoting.ParseOffsetMessageID(messageID)
 	t := transaction{number: number, position: position, broker: broker}
@@ -61,7 +62,7 @@ func (c *client) endTransaction(ctx context.Context, r *v2.EndTransactionRequest
 	if err != nil {
 		return err
 	}
-	decision := int32(0) // the producer does not know yet
+	decision := int32(0) // outcome still unknown
 	switch r.GetResolution() {
 	case v2.TransactionResolution_COMMIT:
 		decision = remoting.SysTransactionCommit
@@ -75,7 +76,7 @@ func (c *client) endTransaction(ctx context.Context, r *v2.EndTransactionRequest
 	return err
 }
 
-// question is the front's question what became of a transaction, as Telemetry carries it.
+// checkCommand converts the front's transaction check to a Telemetry command.
 func (s *Server) question(ask *remoting.Command) (*v2.TelemetryCommand, error) {
 	fields := ask.Reader()
 	t := transaction{number: fields.Int64("tranStateTableOffset"), position: fields.Int64("commitLogOffset"), asked: true, broker: fields.OptionalString("bname")}

@@ -28,16 +28,16 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	rlog.SetLogLevel("fatal") // the client writes what it does to standard error
+	rlog.SetLogLevel("fatal") // the client logs to standard error
 	os.Exit(m.Run())
 }
 
-// dial connects a client of ours, for what the clients under test can't do. It ends with the test.
+// dial connects duolog's own client, for operations that the clients under test lack. It is closed when the test ends.
 func dial(t *testing.T, n *embedded.Broker) *client.Client {
 	t.Helper()
 	c, err := client.Dial(t.Context(), n.NameServer)
 	must.OK(t, err)
-	t.Cleanup(func() { _ = c.Close() }) // everything has its answer
+	t.Cleanup(func() { _ = c.Close() }) // no requests are pending
 	return c
 }
 
@@ -54,7 +54,7 @@ type goProducer interface {
 	SendOneWay(ctx context.Context, msgs ...*primitive.Message) error
 }
 
-// startProducer starts an unmodified rocketmq-client-go producer that knows nothing but the name server's address.
+// startProducer starts an unmodified rocketmq-client-go producer configured with only the name server's address.
 func startProducer(t *testing.T, n *embedded.Broker) goProducer {
 	t.Helper()
 	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{n.NameServer}), producer.WithGroupName("pg"),
@@ -66,7 +66,7 @@ func startProducer(t *testing.T, n *embedded.Broker) goProducer {
 	return p
 }
 
-// inbox collects what consumers get.
+// inbox collects consumed messages.
 type inbox struct {
 	mu   sync.Mutex
 	got  map[string]int // by body
@@ -90,7 +90,7 @@ func (b *inbox) take(_ context.Context, msgs ...*primitive.MessageExt) (consumer
 	return consumer.ConsumeSuccess, nil
 }
 
-// await waits until so many messages came.
+// await waits until the given number of messages has arrived.
 func (b *inbox) await(want int) []*primitive.MessageExt {
 	for {
 		b.mu.Lock()
@@ -103,7 +103,7 @@ func (b *inbox) await(want int) []*primitive.MessageExt {
 	}
 }
 
-// once checks that each of the bodies came once and nothing else did.
+// once checks that each body arrived exactly once and that nothing else arrived.
 func (b *inbox) once(t *testing.T, bodies ...string) {
 	t.Helper()
 	b.mu.Lock()
@@ -141,7 +141,7 @@ func startConsumerOf(
 	return g
 }
 
-// goConsumer is a consumer that runs.
+// goConsumer is a running consumer.
 type goConsumer struct {
 	t        *testing.T
 	lag      func() map[string]int64
@@ -149,8 +149,8 @@ type goConsumer struct {
 	once     sync.Once
 }
 
-// settle waits until the client has noted down that it is through with all it got: what it has not noted it commits as
-// not read when it stops.
+// settle waits until the client has marked all received messages as consumed. On shutdown it would commit unmarked
+// messages as unconsumed.
 func (c *goConsumer) settle(topic string) {
 	for c.lag()[topic] != 0 {
 		runtime.Gosched()
@@ -186,7 +186,7 @@ func sendAll(t *testing.T, p goProducer, topic string, list []string, tag func(i
 	}
 }
 
-// The first message of a producer makes the topic; sync, async, one-way and batch sends all arrive.
+// A producer's first message creates the topic. Sync, async, one-way and batch sends all arrive.
 func TestGoProducer(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	p := startProducer(t, n)
@@ -227,7 +227,7 @@ func TestGoProducerWithoutAutoCreate(t *testing.T) {
 	}
 }
 
-// A push consumer gets each message with one of its tags once, and sees what the producer gave.
+// A push consumer receives each message with a subscribed tag once, with the producer's fields intact.
 func TestGoPushConsumerByTag(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	create(t, n, "T", 8)
@@ -254,7 +254,7 @@ func TestGoPushConsumerByTag(t *testing.T) {
 	b.once(t, want...)
 }
 
-// A push consumer gets what its expression is true of, whichever protocol wrote it.
+// A push consumer receives the messages that match its expression, whichever protocol wrote them.
 func TestGoPushConsumerBySQL(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	create(t, n, "T", 4)
@@ -286,7 +286,7 @@ func TestGoPushConsumerBySQL(t *testing.T) {
 	b.once(t, want...)
 }
 
-// recorded is the usual strategy; it remembers how many queues of a topic each client got last.
+// recordingStrategy is the default allocation strategy, and records each client's latest queue count for a topic.
 type recorded struct {
 	mu      sync.Mutex
 	queues  map[string]int
@@ -308,7 +308,7 @@ func (r *recorded) allocate(group, client string, queues []*primitive.MessageQue
 	return mine
 }
 
-// await waits until so many clients have all eight queues among them, none more than one above another.
+// await waits until the given number of clients share all queues, with counts that differ by at most one.
 func (r *recorded) await(clients, queues int) {
 	for {
 		r.mu.Lock()
@@ -356,7 +356,7 @@ func TestGoConsumersShare(t *testing.T) {
 	b.once(t, bodies(0, 160)...)
 }
 
-// Every member of a broadcasting group gets everything.
+// Every member of a broadcasting group receives every message.
 func TestGoBroadcast(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	create(t, n, "T", 4)
@@ -376,7 +376,7 @@ func TestGoBroadcast(t *testing.T) {
 	}
 }
 
-// A consumer that comes back after a restart of the node goes on where the last one stopped.
+// After a node restart, a new consumer resumes where the previous one stopped.
 func TestGoConsumerAfterRestart(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	create(t, n, "T", 4)

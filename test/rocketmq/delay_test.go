@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// TestGoClientDelays sends by level, by time and by the other timer properties, and consumes with a push consumer, each once
-// and none before its time.
+// TestGoClientDelays sends messages delayed by level, by time and by the other timer properties, and checks that a push
+// consumer receives each once and not early.
 func TestGoClientDelays(t *testing.T) {
 	t.Parallel()
 	levels := []time.Duration{time.Second, 2 * time.Second, 3 * time.Second}
@@ -26,7 +26,7 @@ func TestGoClientDelays(t *testing.T) {
 	box := newInbox()
 	startConsumer(t, n, "cg", "a", "T", "*", box)
 	p := startProducer(t, n)
-	// Delays count by the shard's clock, which is never behind the last message.
+	// Delays are measured by the shard's clock, which is never behind the last message.
 	create(t, n, "clock", 1)
 	c := dial(t, n)
 	clock := func() int64 {
@@ -39,7 +39,7 @@ func TestGoClientDelays(t *testing.T) {
 	}
 	due := map[string]int64{}
 	var bodies []string
-	level := map[string]string{"level 18": "3"} // that consumers see
+	level := map[string]string{"level 18": "3"} // as seen by consumers
 	send := func(body string, delay time.Duration, set func(m *primitive.Message)) {
 		m := primitive.NewMessage("T", []byte(body))
 		set(m)

@@ -1,5 +1,5 @@
-// Package rocketmq lets rocketmq-client-go, unmodified, use a broker: producers, and consumers of each kind.
+// Package rocketmq tests a broker with the unmodified rocketmq-client-go: producers, and consumers of each kind.
 //
-// The client has data races of its own (its response futures, for one), which the race detector would report as ours. So these tests run
-// without it.
+// The client has data races of its own, for example in its response futures, so these tests run without the race
+// detector.
 package rocketmq

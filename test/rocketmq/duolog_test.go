@@ -17,14 +17,15 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestBothProtocols: what a RocketMQ producer sends to a broker of package duolog, a Kafka consumer reads.
+// TestBothProtocols checks that a Kafka consumer reads a message that a RocketMQ producer sent to a broker of package
+// duolog.
 func TestBothProtocols(t *testing.T) {
 	b := duolog.Start(t)
 	p, err := rocketmq.NewProducer(producer.WithNameServer(primitive.NamesrvAddr{b.NameServer()}), producer.WithGroupName("g"),
 		producer.WithInstanceName("producer of "+t.Name()), producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())
-	defer func() { _ = p.Shutdown() }() // everything has its answer
+	defer func() { _ = p.Shutdown() }() // no requests are pending
 	if _, err := p.SendSync(t.Context(), primitive.NewMessage("orders", []byte("paid")).WithKeys([]string{"order-42"})); err != nil {
 		t.Fatal(err)
 	}

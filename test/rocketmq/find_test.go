@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// TestGoDecodesWhatIsFound: the client's own decoder, which has no request for them, reads messages that are found by a key or by their id, as
-// they were sent by either protocol.
+// TestGoDecodesQueryResults checks that the client's decoder reads messages of both protocols that are found by key or
+// id. The client itself has no query API.
 func TestGoDecodesWhatIsFound(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	create(t, n, "T", 1)
@@ -45,7 +45,7 @@ func TestGoDecodesWhatIsFound(t *testing.T) {
 	if len(found) != 4 || string(found[0].Body) != "by Kafka" || found[0].GetKeys() != "order-1" || found[0].QueueOffset != 3 {
 		t.Fatalf("found %v", found)
 	}
-	for i, m := range found[1:] { // the latest first
+	for i, m := range found[1:] { // newest first
 		body := fmt.Sprint("m", 2-i)
 		result := sent[body]
 		_, at, err := remoting.ParseOffsetMessageID(result.OffsetMsgID)

@@ -23,7 +23,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// A consumer that runs goes by its user's rules and quotas, as Kafka's tools change them.
+// A running consumer is subject to its user's ACLs and quotas as Kafka's tools change them.
 func TestGRPCRulesAndQuotas(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
@@ -55,7 +55,7 @@ func TestGRPCRulesAndQuotas(t *testing.T) {
 	c := grpcConsumer(t, to, "T", rmq.SUB_ALL)
 	limit(1)
 	write()
-	receive(t, c, 1) // many minutes' worth
+	receive(t, c, 1) // uses many minutes of quota
 	write()
 	if got, _ := c.Receive(t.Context(), 1, time.Hour); len(got) > 0 {
 		t.Fatal("a consumer gets a message beyond its quota")
@@ -70,7 +70,7 @@ func TestGRPCRulesAndQuotas(t *testing.T) {
 	}
 }
 
-// addSigner adds a user who can sign, at a listener for Kafka's clients.
+// addSigner adds a user that can sign requests, through a Kafka listener.
 func addSigner(t *testing.T, address, name, password string) {
 	t.Helper()
 	c, err := client.DialKafka(t.Context(), func(ctx context.Context, address string) (net.Conn, error) {

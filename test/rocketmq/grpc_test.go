@@ -30,20 +30,20 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// grpcTimeout replaces the client's 3 s, after which it would send again.
+// grpcTimeout replaces the client's 3 s timeout, after which it would resend.
 const grpcTimeout = 30 * time.Second
 
-// grpcNode runs a broker for RocketMQ's gRPC clients, which speak TLS to it.
+// grpcNode runs a broker for RocketMQ's gRPC clients, which connect over TLS.
 func grpcNode(t *testing.T, options ...broker.Options) (*embedded.Broker, *rmq.Config) {
 	t.Helper()
-	must.OK(t, os.Setenv("rocketmq.client.logRoot", t.TempDir())) // for the clients' goroutines, which outlive them
+	must.OK(t, os.Setenv("rocketmq.client.logRoot", t.TempDir())) // set globally: the clients' goroutines outlive the clients
 	must.OK(t, os.Setenv("rocketmq.client.logLevel", "error"))
 	rmq.ResetLogger()
 	n := embedded.Open(t, append(options, broker.Options{})[0])
 	return n, &rmq.Config{Endpoint: n.GRPC, ConsumerGroup: "cg", Credentials: &credentials.SessionCredentials{}}
 }
 
-// takes says of what type a topic's messages are.
+// setMessageType sets a topic's message type.
 func takes(t *testing.T, n *embedded.Broker, topic, kind string) {
 	t.Helper()
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka))
@@ -89,7 +89,7 @@ func grpcConsumer(t *testing.T, to *rmq.Config, topic string, filter *rmq.Filter
 	return c
 }
 
-// receive returns so many messages at least.
+// receive returns at least count messages.
 func receive(t *testing.T, c rmq.SimpleConsumer, count int) (all []*rmq.MessageView) {
 	t.Helper()
 	for len(all) < count {
@@ -104,7 +104,7 @@ func receive(t *testing.T, c rmq.SimpleConsumer, count int) (all []*rmq.MessageV
 	return all
 }
 
-// A simple consumer gets what a producer sent, by tag, and what it has not acknowledged again.
+// A simple consumer receives the messages that match its tag, and unacknowledged messages are redelivered.
 func TestGRPCSimpleConsumer(t *testing.T) {
 	n, to := grpcNode(t)
 	create(t, n, "T", 4)
@@ -139,20 +139,20 @@ func TestGRPCSimpleConsumer(t *testing.T) {
 	if len(again) != 1 || string(again[0].GetBody()) != string(got[0].GetBody()) || again[0].GetDeliveryAttempt() != 2 {
 		t.Fatalf("%d messages came again, attempt %d", len(again), again[0].GetDeliveryAttempt())
 	}
-	if err := c.ChangeInvisibleDuration(got[0], time.Minute); err == nil { // Ack tells no errors
+	if err := c.ChangeInvisibleDuration(got[0], time.Minute); err == nil { // Ack does not report errors
 		t.Error("a message that somebody has got since could be kept")
 	}
 	must.OK(t, c.Ack(t.Context(), again[0]))
 }
 
-// A node that stops does not wait for clients that stay, and they find the one that comes after it. What a client has is its own over that.
+// A stopping node does not wait for connected clients. They reconnect after the restart and keep their leases.
 func TestGRPCClientsOverARestart(t *testing.T) {
 	n, to := grpcNode(t, broker.Options{DrainTimeout: time.Hour}) // a node that waited would hang the test
 	create(t, n, "T", 1)
 	p, c := grpcProducer(t, to, "T"), grpcConsumer(t, to, "T", rmq.SUB_ALL)
 	send := func(body string) {
 		t.Helper()
-		for { // until the client has found the node again
+		for { // until the client has reconnected
 			if _, err := p.Send(t.Context(), &rmq.Message{Topic: "T", Body: []byte(body)}); err == nil {
 				return
 			}
@@ -175,7 +175,7 @@ func TestGRPCClientsOverARestart(t *testing.T) {
 	}
 }
 
-// A push consumer gets a message again that it has failed to consume.
+// A message that a push consumer fails to consume is redelivered.
 func TestGRPCPushConsumer(t *testing.T) {
 	n, to := grpcNode(t)
 	create(t, n, "T", 4)
@@ -210,7 +210,7 @@ func TestGRPCPushConsumer(t *testing.T) {
 	}
 }
 
-// A producer is asked what became of a transaction about which it has said nothing.
+// A producer gets a transaction check for a transaction that it has not ended.
 func TestGRPCTransactions(t *testing.T) {
 	n, to := grpcNode(t)
 	create(t, n, "T", 1)
@@ -243,7 +243,7 @@ func TestGRPCTransactions(t *testing.T) {
 	}
 }
 
-// Where clients have to sign, those are served that do so with a user's name and password.
+// Where signatures are required, clients that sign with a user's name and password are served.
 func TestGRPCSignatures(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
@@ -266,7 +266,7 @@ func TestGRPCSignatures(t *testing.T) {
 	}
 }
 
-// What concerns lite topics is refused with a reason.
+// Requests for lite topics are rejected with an explanation.
 func TestGRPCLiteTopics(t *testing.T) {
 	n, _ := grpcNode(t)
 	conn, err := grpc.NewClient(n.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -277,13 +277,13 @@ func TestGRPCLiteTopics(t *testing.T) {
 	for _, call := range []string{"SendMessage", "SyncLiteSubscription"} {
 		var answer v2.SendMessageResponse
 		must.OK(t, conn.Invoke(ctx, "/apache.rocketmq.v2.MessagingService/"+call, lite, &answer))
-		if s := answer.GetStatus(); s.GetCode() != v2.Code_NOT_IMPLEMENTED || !strings.Contains(s.GetMessage(), "lite topics are not served") {
+		if s := answer.GetStatus(); s.GetCode() != v2.Code_NOT_IMPLEMENTED || !strings.Contains(s.GetMessage(), "lite topics are not supported") {
 			t.Errorf("%s: %v", call, s)
 		}
 	}
 }
 
-// A consumer that keeps a message holds up its message group, and not the others of the same queue.
+// An unacknowledged message blocks its message group, but not other groups in the same queue.
 func TestGRPCMessageGroupsShareAQueue(t *testing.T) {
 	n, to := grpcNode(t)
 	create(t, n, "T", 1)

@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// An unmodified orderly consumer gets each queue's messages in order, one that fails again before those behind it, and
-// leaves its queues to the next one at once when it stops.
+// An unmodified orderly consumer receives each queue's messages in order, retries a failed message before later ones,
+// and releases its queues immediately when it stops.
 func TestGoOrderlyConsumer(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	create(t, n, "T", 4)

@@ -18,14 +18,14 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// An unmodified push consumer gets a message again that it failed to consume, by its own retry topic, until it succeeds or
-// the message is a dead letter.
+// An unmodified push consumer receives a failed message again through its retry topic, until it succeeds or the message
+// is dead-lettered.
 func TestGoConsumerRetries(t *testing.T) {
 	const retries = 2
 	t.Parallel()
 	n := embedded.Open(t, broker.Options{DelayLevels: "1s"})
 	create(t, n, "T", 4)
-	// The group has been there before: the client looks for a new retry topic only every twenty seconds.
+	// Create the group first, because the client discovers a new retry topic only every twenty seconds.
 	startConsumer(t, n, "rg", "first", "T", "*", newInbox()).stop()
 	reader := dial(t, n)
 	await := func(topic string) client.Queue {

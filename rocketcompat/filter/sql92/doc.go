@@ -1,17 +1,19 @@
-// Package sql92 evaluates the expressions by which RocketMQ's consumers choose messages by their properties.
+// Package sql92 evaluates the expressions with which RocketMQ consumers filter messages by property.
 //
 //	e, err := sql92.Parse("region = 'eu' AND amount BETWEEN 10 AND 99")
 //	if e.Matches(message) { … deliver … }
 //
-// Grammar, types and verdicts are those of Apache RocketMQ's module filter. What surprises there surprises here:
+// Grammar, types and results follow Apache RocketMQ's filter module, including its quirks:
 //
-//   - All properties are text. A comparison turns them into the type of the other side, and a message whose text is no number of that type
-//     does not match, whatever the rest of the expression says: 5.5 is neither greater than 5 nor less, but greater than 5.0.
-//   - A missing property makes a comparison neither true nor false, and only what is true matches. a <> 1 wants messages that have a; of two
-//     properties, the second may be missing.
-//   - NOT binds tighter than a comparison: NOT (a = 1) is right, NOT a = 1 is never true.
+//   - All properties are text. A comparison converts a property to the type of the other operand. If the conversion
+//     fails, the message does not match, regardless of the rest of the expression: 5.5 is neither greater nor less than
+//     5, but is greater than 5.0.
+//   - A missing property makes a comparison unknown, and only true matches. a <> 1 matches only messages that have a;
+//     when two properties are compared, the second may be missing.
+//   - NOT binds tighter than a comparison: NOT (a = 1) works, but NOT a = 1 is never true.
 //
-// One thing differs: what follows a complete expression is an error here, and ignored there, so that a LIKE 'x%' means a.
+// There is one difference: text after a complete expression is an error. Apache RocketMQ ignores it, and so reads a
+// LIKE 'x%' as a.
 //
-// An Expression never changes and may be shared. It reads no clock.
+// An Expression is immutable and safe for concurrent use. It does not read the clock.
 package sql92

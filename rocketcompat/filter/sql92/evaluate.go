@@ -2,19 +2,19 @@ package sql92
 
 import "bytes"
 
-// Properties are those of a message.
+// Properties gives access to a message's properties.
 type Properties interface {
-	// Property returns a property's value; an empty one is none. It is not changed, nor kept.
+	// Property returns a property's value; empty means absent. The caller does not modify or retain it.
 	Property(name string) []byte
 }
 
-// Matches says whether the expression is true of a message.
+// Matches reports whether the expression is true for a message.
 func (e *Expression) Matches(p Properties) bool {
 	v := e.root.evaluate(p)
 	return v.isTrue()
 }
 
-// node is a part of an expression. A failure of one fails all that needs it, as an exception does upstream.
+// node is a subexpression. A failure propagates to every node that depends on it, like an exception in Apache RocketMQ.
 type node interface {
 	evaluate(p Properties) value
 }
@@ -32,7 +32,7 @@ func (n *property) evaluate(p Properties) value {
 	return value{}
 }
 
-// textAsCondition is a property where a condition is wanted.
+// textAsCondition is a property used as a condition.
 type textAsCondition struct{ of *property }
 
 func (n *textAsCondition) evaluate(p Properties) value {
@@ -42,7 +42,7 @@ func (n *textAsCondition) evaluate(p Properties) value {
 	return truth(false)
 }
 
-// negation is a number with a minus. The text of a property is no number, and has none.
+// negation is unary minus. A property's text is not a number, so negating it yields null.
 type negation struct{ of node }
 
 func (n *negation) evaluate(p Properties) value {
@@ -56,7 +56,7 @@ func (n *negation) evaluate(p Properties) value {
 	return v
 }
 
-// inversion is a condition with a NOT.
+// inversion is NOT.
 type inversion struct{ of node }
 
 func (n *inversion) evaluate(p Properties) value { return n.of.evaluate(p).inverted(true) }
@@ -69,8 +69,8 @@ type either struct{ parts []node }
 
 func (n *either) evaluate(p Properties) value { return decide(n.parts, p, true) }
 
-// decide looks for the first part that settles the whole: a true one of an OR, a false one of an AND. Otherwise one that is neither leaves
-// the whole open.
+// decide evaluates an AND or OR with short-circuiting: the first true operand decides an OR, and the first false one an
+// AND. Otherwise an unknown operand makes the result unknown.
 func decide(parts []node, p Properties, settles bool) value {
 	whole := truth(!settles)
 	for _, part := range parts {
@@ -104,8 +104,8 @@ type equal struct {
 	not         bool
 }
 
-// evaluate differs between the sides as upstream does: nothing on the right makes the comparison false, nothing on the left leaves it open,
-// and nothing equals nothing.
+// evaluate is asymmetric, as in Apache RocketMQ: null on the right makes the comparison false, null on the left makes
+// it unknown, and null equals null.
 func (n *equal) evaluate(p Properties) value {
 	l := n.left.evaluate(p)
 	if l.kind == failed {
@@ -140,7 +140,7 @@ func (n *order) evaluate(p Properties) value {
 	return ordered(n.operator, l, n.right.evaluate(p))
 }
 
-// ordered says whether two values stand in an order. Texts are compared as numbers.
+// ordered evaluates <, <=, > or >=. Strings are compared as numbers.
 func ordered(operator string, l, r value) value {
 	if r.kind == null || r.kind == failed {
 		return r
@@ -184,7 +184,8 @@ func (n *between) evaluate(p Properties) value {
 	return outside.inverted(!n.not)
 }
 
-// search is CONTAINS, STARTSWITH or ENDSWITH. It is never open: what is no text contains nothing and, with a NOT, doesn't lack anything.
+// search is CONTAINS, STARTSWITH or ENDSWITH. It is never unknown: for a non-string operand it is false, with or
+// without NOT.
 type search struct {
 	finds func(text, searched []byte) bool
 	of    node

@@ -6,11 +6,11 @@ import (
 	"unicode/utf8"
 )
 
-// token is a piece of an expression.
+// token is a lexical token of an expression.
 type token struct {
-	kind string // a keyword in capitals, a symbol, or one of those below
-	text string // as it was written; a string without its quotes
-	at   int    // where it begins, in bytes
+	kind string // an upper case keyword, a symbol, or one of the kinds below
+	text string // source text; strings are unquoted
+	at   int    // start offset, in bytes
 }
 
 // Kinds of tokens that are neither a keyword nor a symbol.
@@ -18,7 +18,7 @@ const (
 	tokenEnd     = "the end"
 	tokenName    = "a property"
 	tokenString  = "a string"
-	tokenInteger = "a whole number"
+	tokenInteger = "an integer"
 	tokenDecimal = "a decimal number"
 )
 
@@ -30,22 +30,22 @@ var keywords = map[string]bool{
 // symbols are tried in this order.
 var symbols = []string{"<>", ">=", "<=", "=", ">", "<", "(", ")", ",", "+", "-"}
 
-// foreign is what people write who come from other languages, and what they mean.
+// syntaxHints maps operators from other languages to hints for the error message.
 var foreign = []struct{ written, meant string }{
-	{"&&", "write AND"}, {"||", "write OR"}, {"!=", "write <>"}, {"==", "write ="}, {"!", "write NOT"}, {`"`, "strings stand between ' and '"},
+	{"&&", "write AND"}, {"||", "write OR"}, {"!=", "write <>"}, {"==", "write ="}, {"!", "write NOT"}, {`"`, "enclose strings in single quotes"},
 }
 
-// Error says what is wrong with an expression, and where.
+// Error is a syntax error with its position.
 type Error struct {
-	// At is the place, in characters from 1 on.
+	// At is the 1-based character position.
 	At       int
 	Sentence string
 }
 
-// Error names the place and what is wrong there.
+// Error returns the position and the message.
 func (e *Error) Error() string { return fmt.Sprintf("at character %d: %s", e.At, e.Sentence) }
 
-// fail keeps the first error, and ends the tokens, so that whoever parses comes to an end.
+// fail records the first error and ends the token stream, so that parsing terminates.
 func (p *parser) fail(at int, format string, args ...any) {
 	if p.err == nil {
 		p.err = &Error{utf8.RuneCountInString(p.text[:at]) + 1, fmt.Sprintf(format, args...)}
@@ -84,7 +84,8 @@ func (p *parser) take(kind string, size int) {
 	p.rest += size
 }
 
-// skip passes over blanks and comments. One that begins with -- needs a line behind it, as upstream, or the end of an expression.
+// skip skips white space and comments. As in Apache RocketMQ, -- starts a comment only if a line break follows or it
+// comes after an operand.
 func (p *parser) skip() {
 	for {
 		p.rest += countWhile(p.text[p.rest:], func(c byte) bool { return strings.IndexByte(" \t\n\r\f", c) >= 0 })
@@ -93,13 +94,13 @@ func (p *parser) skip() {
 		case strings.HasPrefix(rest, "--"):
 			size := countWhile(rest, func(c byte) bool { return c != '\n' && c != '\r' })
 			if size == len(rest) && !p.token.endsOperand() {
-				return // two signs
+				return // two minus signs
 			}
 			p.rest += size
 		case strings.HasPrefix(rest, "/*"):
 			end := strings.Index(rest[2:], "*/")
 			if end < 0 {
-				p.fail(p.rest, "the comment has no end")
+				p.fail(p.rest, "unterminated comment")
 				return
 			}
 			p.rest += end + 4
@@ -109,7 +110,7 @@ func (p *parser) skip() {
 	}
 }
 
-// endsOperand says that no sign can follow.
+// endsOperand reports whether the token completes an operand, so that no sign can follow.
 func (t *token) endsOperand() bool {
 	switch t.kind {
 	case tokenName, tokenString, tokenInteger, tokenDecimal, "TRUE", "FALSE", "NULL", ")":
@@ -118,7 +119,7 @@ func (t *token) endsOperand() bool {
 	return false
 }
 
-// number finds the longest number at the beginning of s. A whole one has no zeros in front, and may end with L.
+// number scans the longest number at the start of s. An integer has no leading zeros and may end with L.
 func number(s string) (kind string, size int) {
 	whole := countWhile(s, isDigit)
 	end := whole
@@ -145,7 +146,7 @@ func number(s string) (kind string, size int) {
 	return tokenInteger, end
 }
 
-// takeString reads a string. A quote within it is written twice.
+// takeString scans a string literal. A quote inside it is doubled.
 func (p *parser) takeString(rest string) {
 	var text strings.Builder
 	for i := 1; i < len(rest); i++ {
@@ -158,13 +159,13 @@ func (p *parser) takeString(rest string) {
 		}
 		text.WriteByte(rest[i])
 	}
-	p.fail(p.rest, "the string has no end; a quote within one is written twice")
+	p.fail(p.rest, "unterminated string; to include a quote, write it twice")
 }
 
 func (p *parser) takeSymbol(rest string) {
 	for _, f := range foreign {
 		if strings.HasPrefix(rest, f.written) {
-			p.fail(p.rest, "%s is not understood; %s", f.written, f.meant)
+			p.fail(p.rest, "%s is not supported; %s", f.written, f.meant)
 			return
 		}
 	}
@@ -175,7 +176,7 @@ func (p *parser) takeSymbol(rest string) {
 		}
 	}
 	_, size := utf8.DecodeRuneInString(rest)
-	p.fail(p.rest, "%q is not understood; a property's name has letters from a to z, digits, _ and $", rest[:size])
+	p.fail(p.rest, "unexpected character %q; property names consist of the letters a to z, digits, _ and $", rest[:size])
 }
 
 func isLetter(c byte) bool {

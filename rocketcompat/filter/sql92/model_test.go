@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestAgainstModel holds random expressions against an evaluator that does what Java's classes do, one after the other, with an exception as a
-// panic. It knows neither the parser nor its nodes.
+// TestAgainstModel compares random expressions against a reference evaluator that mirrors the Java classes, with panics
+// for exceptions. The model is independent of the parser and its nodes.
 func TestAgainstModel(t *testing.T) {
 	g := &generator{rand.New(rand.NewPCG(1, 2))}
 	verdicts := map[bool]int{}
@@ -41,8 +41,9 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-// TestUpstreamsVerdicts has what Apache RocketMQ 5.5.0 (class SqlFilter) says of random expressions, and of some that were damaged. A line is its
-// verdicts, T or F for each message, or E if it refuses the expression; the expression; and the messages.
+// TestApacheRocketMQVerdicts checks the recorded results of Apache RocketMQ 5.5.0 (class SqlFilter) for random and
+// corrupted expressions. Each line has the verdicts (T or F per message, or E if the expression is rejected), the
+// expression, and the messages.
 func TestUpstreamsVerdicts(t *testing.T) {
 	all, err := os.ReadFile("testdata/verdicts.txt")
 	must.OK(t, err)
@@ -79,7 +80,7 @@ var (
 	modelValues = []string{"", "", "1", "5", "5", "5.5", "-3", "abc", "true", "FALSE", "9999999999", "1e3", "NaN", " 5", "5d", "+5", "0", "-0.0"}
 )
 
-// tree is an expression: an operator and what it stands between, or a property, or a constant of a Java type.
+// tree is an expression: an operator with its operands, a property, or a constant of a Java type.
 type tree struct {
 	operator string
 	parts    []*tree
@@ -97,7 +98,7 @@ func (g *generator) number() *tree {
 	return &tree{constant: []any{int32(0), int32(5), int32(7), int64(9999999999), 5.5, 1000.0}[g.IntN(6)]}
 }
 
-// ordered is what can be less or greater than something.
+// ordered returns an operand for an order comparison.
 func (g *generator) ordered() *tree {
 	switch g.IntN(5) {
 	case 0:
@@ -144,7 +145,7 @@ func (g *generator) condition(depth int) *tree {
 		}
 	case 8:
 		low, high := g.ordered(), g.ordered()
-		if low.operator == "" && high.operator == "" { // constants have to be in order
+		if low.operator == "" && high.operator == "" { // constant bounds must be in order
 			high = g.property()
 		}
 		return &tree{operator: g.one([]string{"between", "not between"}), parts: []*tree{g.ordered(), low, high}}
@@ -158,7 +159,7 @@ func (g *generator) condition(depth int) *tree {
 	return &tree{operator: g.one([]string{"=", "<>"}), parts: []*tree{left, right}}
 }
 
-// write writes a tree with blanks, cases and comments of any kind, and parentheses around every part.
+// write formats a tree with random white space, letter case and comments, and parentheses around every operand.
 func (g *generator) write(of *tree) string {
 	var parts []string
 	for _, part := range of.parts {
@@ -378,7 +379,7 @@ func modelCompare(l, r any) int {
 	case a == b && a != 0:
 		return 0
 	}
-	rank := func(f float64) int { // of NaN, 0 and -0
+	rank := func(f float64) int { // orders NaN, 0 and -0
 		switch {
 		case math.IsNaN(f):
 			return 2
@@ -419,7 +420,7 @@ func modelDouble(v any) float64 {
 		}
 		return float64(modelLong(v))
 	}
-	f, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(s), "d"), 64) // of modelValues
+	f, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(s), "d"), 64) // sufficient for modelValues
 	if err != nil {
 		panic("NumberFormatException")
 	}

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Bounds of an expression.
+// Limits of an expression.
 const (
 	MaxBytes  = 16 << 10
-	maxDepth  = 100  // of parentheses, signs and NOTs within each other
-	maxListed = 1024 // strings of one IN
+	maxDepth  = 100  // nesting of parentheses, signs and NOTs
+	maxListed = 1024 // strings in one IN list
 )
 
 // Expression is a parsed expression.
@@ -19,11 +19,11 @@ type Expression struct {
 	terms int
 }
 
-// Parse reads an expression. What it refuses, it refuses with an *Error.
+// Parse parses an expression. Errors are of type *Error.
 func Parse(text string) (*Expression, error) {
 	p := &parser{text: text}
 	if len(text) > MaxBytes {
-		p.fail(0, "an expression has at most %d bytes, this one has %d", MaxBytes, len(text))
+		p.fail(0, "an expression can have at most %d bytes, but this one has %d", MaxBytes, len(text))
 		return nil, p.err
 	}
 	p.advance()
@@ -37,26 +37,26 @@ func Parse(text string) (*Expression, error) {
 	return &Expression{root, p.terms}, nil
 }
 
-// Terms is how many properties, constants and operators the expression has, which is what evaluating it costs.
+// Terms returns the number of properties, constants and operators in the expression, a measure of its evaluation cost.
 func (e *Expression) Terms() int { return e.terms }
 
-// parser reads an expression from left to right, with one token in hand. After an error there are no more tokens.
+// parser is a recursive descent parser with one token of lookahead. After an error the token stream ends.
 type parser struct {
 	text  string
-	rest  int // where the text behind token begins
+	rest  int // offset of the text after token
 	token token
 	depth int
 	terms int
 	err   error
 }
 
-// operand is a part of an expression, and where it begins.
+// operand is a subexpression and its start offset.
 type operand struct {
 	node
 	at int
 }
 
-// next is whether the token is of one of these kinds.
+// next reports whether the current token is of one of these kinds.
 func (p *parser) next(kinds ...string) bool {
 	for _, kind := range kinds {
 		if p.token.kind == kind {
@@ -66,7 +66,7 @@ func (p *parser) next(kinds ...string) bool {
 	return false
 }
 
-// accept steps over the token if it is of this kind.
+// accept consumes the current token if it is of this kind.
 func (p *parser) accept(kind string) bool {
 	if !p.next(kind) {
 		return false
@@ -75,7 +75,7 @@ func (p *parser) accept(kind string) bool {
 	return true
 }
 
-// expect steps over a token that must be of this kind, and returns its text.
+// expect consumes a token that must be of this kind, and returns its text.
 func (p *parser) expect(kind string) string {
 	text := p.token.text
 	if !p.next(kind) {
@@ -92,7 +92,7 @@ func (p *parser) unexpected(wanted string) {
 	case t.kind == tokenEnd:
 		p.fail(t.at, "%s is missing", wanted)
 	case t.kind == tokenName && strings.EqualFold(t.text, "like"):
-		p.fail(t.at, "there is no LIKE; use CONTAINS, STARTSWITH or ENDSWITH")
+		p.fail(t.at, "LIKE is not supported; use CONTAINS, STARTSWITH or ENDSWITH")
 	default:
 		p.fail(t.at, "%s was expected, not %q", wanted, shorten(p.text[t.at:p.rest]))
 	}
@@ -106,13 +106,13 @@ func shorten(s string) string {
 	return strings.ToValidUTF8(s[:most], "") + "…"
 }
 
-// made counts a node and puts it where its operand began.
+// newOperand counts a node as a term and returns it with its start offset.
 func (p *parser) made(at int, n node) operand {
 	p.terms++
 	return operand{n, at}
 }
 
-// condition makes an operand one that is true, false or neither. A property by itself is a text, which is never true.
+// condition converts an operand to a three-valued condition. A bare property is a string, which is never true.
 func (p *parser) condition(o operand) node {
 	switch n := o.node.(type) {
 	case *property:
@@ -125,7 +125,7 @@ func (p *parser) condition(o operand) node {
 	default:
 		return n
 	}
-	p.fail(o.at, "this is neither true nor false")
+	p.fail(o.at, "expected a condition")
 	return o.node
 }
 
@@ -173,17 +173,17 @@ func (p *parser) equality() operand {
 	return left
 }
 
-// checkEqual refuses constants that can't be compared by = and <>.
+// checkEqual rejects constants that cannot be compared with = and <>.
 func (p *parser) checkEqual(left, right operand) {
 	for _, o := range []operand{left, right} {
 		if c, ok := o.node.(*constant); ok && c.kind == null {
-			p.fail(o.at, "nothing equals NULL; write IS NULL or IS NOT NULL")
+			p.fail(o.at, "cannot compare with NULL; write IS NULL or IS NOT NULL")
 		}
 	}
 	l, ok := left.node.(*constant)
 	r, also := right.node.(*constant)
 	if ok && also && l.kind == boolean && r.kind != boolean {
-		p.fail(right.at, "TRUE and FALSE can't be compared with this")
+		p.fail(right.at, "TRUE and FALSE cannot be compared with this value")
 	}
 }
 
@@ -220,7 +220,7 @@ func (p *parser) comparison() operand {
 	}
 }
 
-// checkOrder refuses what is not less or greater than anything.
+// checkOrder rejects operands that have no ordering.
 func (p *parser) checkOrder(o operand) {
 	switch n := o.node.(type) {
 	case *property, *negation:
@@ -230,7 +230,7 @@ func (p *parser) checkOrder(o operand) {
 			return
 		}
 	}
-	p.fail(o.at, "only properties and numbers can be less or greater than others")
+	p.fail(o.at, "only properties and numbers can be compared by order")
 }
 
 func (p *parser) between(of operand, not bool) node {
@@ -245,7 +245,7 @@ func (p *parser) between(of operand, not bool) node {
 	h, also := high.node.(*constant)
 	if !not && ok && also && p.err == nil {
 		if order, _ := compare(h.value, l.value); order < 0 {
-			p.fail(high.at, "nothing is between these: the second is less than the first")
+			p.fail(high.at, "empty BETWEEN range: the upper bound is less than the lower bound")
 		}
 	}
 	return &between{of.node, low.node, high.node, not}
@@ -272,7 +272,7 @@ func (p *parser) in(of operand, not bool) node {
 
 func (p *parser) unary() operand {
 	if p.depth++; p.depth > maxDepth {
-		p.fail(p.token.at, "at most %d parentheses, signs and NOTs may stand within each other", maxDepth)
+		p.fail(p.token.at, "parentheses, signs and NOTs can be nested at most %d deep", maxDepth)
 	}
 	defer func() { p.depth-- }()
 	t := p.token
@@ -306,11 +306,12 @@ func (p *parser) unary() operand {
 	return operand{&constant{}, t.at}
 }
 
-// integer makes a constant of 32 bits if it fits, else of 64: that is the type into which the text of a property has to fit, too.
+// integer returns a 32-bit constant if the value fits, and otherwise a 64-bit one. A property compared with it must fit
+// the same type.
 func (p *parser) integer() node {
 	n, err := strconv.ParseInt(strings.TrimRight(p.token.text, "lL"), 10, 64)
 	if err != nil {
-		p.fail(p.token.at, "the greatest whole number is %d", math.MaxInt64)
+		p.fail(p.token.at, "the largest integer is %d", math.MaxInt64)
 	}
 	p.advance()
 	if n > math.MaxInt32 {
@@ -320,12 +321,12 @@ func (p *parser) integer() node {
 }
 
 func (p *parser) decimal() node {
-	f, _ := strconv.ParseFloat(p.token.text, 64) // what is out of range is infinite, or 0
+	f, _ := strconv.ParseFloat(p.token.text, 64) // an out-of-range value yields infinity or 0
 	switch {
 	case math.IsInf(f, 0):
-		p.fail(p.token.at, "the greatest decimal number is %g", math.MaxFloat64)
+		p.fail(p.token.at, "the largest decimal number is %g", math.MaxFloat64)
 	case f == 0:
-		p.fail(p.token.at, "the least decimal number is %g; zero is written 0", math.SmallestNonzeroFloat64)
+		p.fail(p.token.at, "the smallest decimal number is %g; write zero as 0", math.SmallestNonzeroFloat64)
 	}
 	p.advance()
 	return &constant{value{kind: double, decimal: f}}

@@ -13,7 +13,7 @@ type table map[string]string
 
 func (t table) Property(name string) []byte { return []byte(t[name]) }
 
-// properties reads "a=1 b=two"; a blank within a value is written as a dot below.
+// properties parses "a=1 b=two". A space within a value is written as a middle dot (·).
 func properties(s string) table {
 	t := table{}
 	for one := range strings.FieldsSeq(s) {
@@ -23,7 +23,8 @@ func properties(s string) table {
 	return t
 }
 
-// TestVerdicts has the expressions of upstream's own tests (ParserTest, ExpressionTest, MessageStoreWithFilterTest) and others that show a rule.
+// TestVerdicts runs the expressions of Apache RocketMQ's tests (ParserTest, ExpressionTest, MessageStoreWithFilterTest)
+// and others that illustrate a rule.
 func TestVerdicts(t *testing.T) {
 	for _, tt := range []struct {
 		expression string
@@ -61,7 +62,7 @@ func TestVerdicts(t *testing.T) {
 		{"c not contains ''", nil, []string{"c=axb", ""}},
 		{"'axb' contains 'x' and ' ' startswith ' ' and 's' not endswith '.'", []string{""}, nil},
 
-		// What surprises.
+		// Quirks.
 		{"a > 5", []string{"a=6", "a=+6"}, []string{"a=5.5", "a=6.0", "a=·6", "a=99999999999", "a=six"}},
 		{"a > 5.0", []string{"a=5.5", "a=·6·", "a=6d", "a=0x1p3", "a=Infinity", "a=NaN"}, []string{"a=5", "a=infinity", "a=1_0", "a=6L"}},
 		{"a > 99999999999", []string{"a=100000000000"}, []string{"a=1", "a=1e12"}},
@@ -102,36 +103,36 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// TestErrors: whoever writes a wrong expression is told where it is wrong, and what to write.
+// TestErrors checks that errors report the position and suggest a fix.
 func TestErrors(t *testing.T) {
 	for _, tt := range []struct {
 		expression string
 		at         int
-		sentence   string
+		wantError  string
 	}{
 		{"", 1, "a property, a value or a condition is missing"},
 		{"a and between 2 and 10", 7, `not "between"`},
-		{"a > 100000000000000000000000", 5, "greatest whole number"},
-		{"a > -9223372036854775808", 6, "greatest whole number"},
-		{"a > " + strings.Repeat("1", 400) + ".5", 5, "greatest decimal number"},
-		{"a > 0.0", 5, "zero is written 0"},
-		{" a between 10 and 0", 19, "second is less than the first"},
-		{"a between 1.5 and 1", 19, "second is less than the first"},
+		{"a > 100000000000000000000000", 5, "largest integer"},
+		{"a > -9223372036854775808", 6, "largest integer"},
+		{"a > " + strings.Repeat("1", 400) + ".5", 5, "largest decimal number"},
+		{"a > 0.0", 5, "write zero as 0"},
+		{" a between 10 and 0", 19, "upper bound is less than the lower bound"},
+		{"a between 1.5 and 1", 19, "upper bound is less than the lower bound"},
 		{"value contains x", 16, "a string was expected"},
 		{"value not contains 123", 20, "a string was expected"},
 		{"'axb' contains ", 16, "a string is missing"},
 		{"a = 1 b = 2", 7, `AND or OR was expected, not "b"`},
-		{"größe = 1", 3, `"ö" is not understood`},
-		{"a = 'ü' and b = ü", 17, `"ü" is not understood`},
+		{"größe = 1", 3, `unexpected character "ö"`},
+		{"a = 'ü' and b = ü", 17, `unexpected character "ü"`},
 		{"a like 'x%'", 3, "use CONTAINS"},
 		{"(a LIKE 'x%')", 4, "use CONTAINS"},
 		{"a = 1 && b = 2", 7, "write AND"},
 		{"a || b", 3, "write OR"},
 		{"a == 1", 3, "write ="},
 		{"a != 1", 3, "write <>"},
-		{`a = "x"`, 5, "strings stand between"},
-		{"a = 'x", 5, "the string has no end"},
-		{"a = 1 /* x", 7, "the comment has no end"},
+		{`a = "x"`, 5, "single quotes"},
+		{"a = 'x", 5, "unterminated string"},
+		{"a = 1 /* x", 7, "unterminated comment"},
 		{"a = NULL", 5, "write IS NULL"},
 		{"NULL <> a", 1, "write IS NULL"},
 		{"TRUE = 1", 8, "TRUE and FALSE"},
@@ -144,14 +145,14 @@ func TestErrors(t *testing.T) {
 		{"a in ()", 7, "a string was expected"},
 		{"a in ('1'", 10, ") is missing"},
 		{"'a' in ('a')", 1, "a property on its left"},
-		{"5", 1, "neither true nor false"},
-		{"a = 1 or 'x'", 10, "neither true nor false"},
-		{"-a and b = 1", 1, "neither true nor false"},
+		{"5", 1, "expected a condition"},
+		{"a = 1 or 'x'", 10, "expected a condition"},
+		{"-a and b = 1", 1, "expected a condition"},
 		{"a is 5", 6, "NULL was expected"},
 		{"a not 5", 7, "BETWEEN, IN"},
 		{"a = 007", 6, `not "0"`},
 		{"a = 1)", 6, `not ")"`},
-		{"a.b = 1", 2, `"." is not understood`},
+		{"a.b = 1", 2, `unexpected character "."`},
 		{strings.Repeat("(", 101) + "a" + strings.Repeat(")", 101), 101, "at most 100"},
 		{strings.Repeat("NOT ", 4000), 401, "at most 100"},
 		{"a in ('x'" + strings.Repeat(",'x'", maxListed) + ")", 0, ""},
@@ -164,8 +165,8 @@ func TestErrors(t *testing.T) {
 			continue
 		}
 		var wrong *Error
-		if !errors.As(err, &wrong) || wrong.At != tt.at || !strings.Contains(wrong.Sentence, tt.sentence) {
-			t.Errorf("%.40s: %v, want at %d: …%s…", tt.expression, err, tt.at, tt.sentence)
+		if !errors.As(err, &wrong) || wrong.At != tt.at || !strings.Contains(wrong.Sentence, tt.wantError) {
+			t.Errorf("%.40s: %v, want at %d: …%s…", tt.expression, err, tt.at, tt.wantError)
 		}
 	}
 }
@@ -178,7 +179,8 @@ func names(count int) []string {
 	return list
 }
 
-// TestTermsAreLinear: BETWEEN looks at its left side once, so that what stands within each other does not double the work each time.
+// TestTermsAreLinear checks that BETWEEN evaluates its left operand once, so that nesting does not double the work at
+// each level.
 func TestTermsAreLinear(t *testing.T) {
 	text := "a"
 	for range maxDepth/2 - 1 {
@@ -243,7 +245,7 @@ func FuzzParse(f *testing.F) {
 		if e.Terms() < 1 || e.Terms() > len(expression) {
 			t.Fatalf("%q has %d terms", expression, e.Terms())
 		}
-		// The expression stays what it is between parentheses, and where nothing is added.
+		// Wrapping the expression in parentheses and adding AND TRUE must not change its result.
 		again, err := Parse("(" + expression + "\n) AND TRUE")
 		if err != nil && !strings.Contains(err.Error(), "at most") {
 			t.Fatalf("%q between parentheses: %v", expression, err)

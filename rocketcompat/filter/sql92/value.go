@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// kind is the type of a value. The numbers are Java's Integer, Long and Double, in the order in which one becomes another.
+// kind is the type of a value. The numeric kinds are Java's Integer, Long and Double, in widening order.
 type kind uint8
 
 const (
@@ -19,10 +19,10 @@ const (
 	integer
 	long
 	double
-	failed // a comparison that upstream ends with an exception
+	failed // a comparison that throws an exception in Apache RocketMQ
 )
 
-// value is what a part of an expression comes to for one message.
+// value is the result of evaluating a subexpression for one message.
 type value struct {
 	kind    kind
 	whole   int64 // of an integer or a long; 1 for true
@@ -41,7 +41,7 @@ func (v *value) isTrue() bool { return v.kind == boolean && v.whole != 0 }
 
 func (v *value) isNumber() bool { return v.kind == integer || v.kind == long || v.kind == double }
 
-// inverted turns true and false around, if it shall.
+// inverted negates a boolean value if invert is set.
 func (v value) inverted(shall bool) value {
 	if shall && v.kind == boolean {
 		v.whole = 1 - v.whole
@@ -49,11 +49,12 @@ func (v value) inverted(shall bool) value {
 	return v
 }
 
-// compare says how l stands to r, negative for less; false where that fails. Of two types, a text becomes the other one, and numbers become the
-// wider one. What can't be compared, as a number with a truth value, counts as less.
+// compare returns a negative number if l is less than r, and false if the comparison fails. With mixed types, a string
+// is converted to the other type and numbers are widened. Incomparable values, such as a number and a boolean, compare
+// as less.
 func compare(l, r value) (order int, ok bool) {
 	if l.kind == boolean && r.kind == text {
-		return 0, false // as upstream, although the other way round is fine
+		return 0, false // as in Apache RocketMQ, although the reverse order works
 	}
 	if l.kind == text && r.kind != text {
 		l = l.as(r.kind)
@@ -73,7 +74,7 @@ func compare(l, r value) (order int, ok bool) {
 	return cmp.Compare(l.whole, r.whole), true
 }
 
-// float is a number as a double.
+// float returns a number as a double.
 func (v *value) float() float64 {
 	if v.kind == double {
 		return v.decimal
@@ -91,12 +92,12 @@ func compareDoubles(a, b float64) int {
 	case a == b && a != 0:
 		return 0
 	case math.IsNaN(a) || math.IsNaN(b):
-		return -cmp.Compare(a, b) // which has NaN as the least
+		return -cmp.Compare(a, b) // cmp.Compare orders NaN first
 	}
 	return cmp.Compare(math.Copysign(1, a), math.Copysign(1, b))
 }
 
-// as is a text as another type, in Java's spelling.
+// as converts a string to another type, using Java's syntax.
 func (v value) as(wanted kind) value {
 	became := value{kind: wanted}
 	var err error
@@ -119,14 +120,15 @@ func (v value) as(wanted kind) value {
 	return became
 }
 
-// parseDouble reads what Double.valueOf does: blanks around a number, its type behind it (1.5d), and NaN and Infinity as they are written here.
+// parseDouble accepts the same input as Double.valueOf: surrounding white space, a type suffix (1.5d), and the
+// case-sensitive names NaN and Infinity.
 func parseDouble(s string) (f float64, ok bool) {
 	s = strings.TrimFunc(s, func(r rune) bool { return r <= ' ' })
 	unsigned := strings.TrimLeft(s, "+-")
 	if len(s)-len(unsigned) > 1 || unsigned == "" {
 		return 0, false
 	}
-	if c := unsigned[0]; !isDigit(c) && c != '.' { // strconv knows more names, in any case
+	if c := unsigned[0]; !isDigit(c) && c != '.' { // strconv accepts more names and ignores case
 		if unsigned != "NaN" && unsigned != "Infinity" {
 			return 0, false
 		}
