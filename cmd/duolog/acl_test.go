@@ -23,10 +23,10 @@ func TestRulesAreExplained(t *testing.T) {
 	for question, want := range map[string]string{
 		"billing read topic:orders.v1":                        `User:billing may read topic:orders.v1: rule: Allow User:billing Read on Topic "orders" (Prefixed) from *`,
 		"billing describe topic:orders":                       "may describe",
-		"billing write topic:orders":                          "may not write topic:orders: no rule about the resource allows it",
+		"billing write topic:orders":                          "may not write topic:orders: no ACL on the resource allows the operation",
 		"billing write topic:orders.secret --from 10.0.0.1":   `may not write topic:orders.secret: rule: Deny User:* Write`,
-		"billing read topic:audit":                            "may not read topic:audit: no rule is about the resource",
-		"root delete group:g":                                 "may delete group:g: the user is one of super.users",
+		"billing read topic:audit":                            "may not read topic:audit: no ACL matches the resource",
+		"root delete group:g":                                 "may delete group:g: the user is in super.users",
 		"User:billing idempotent-write cluster:kafka-cluster": "may idempotentwrite cluster",
 	} {
 		if got := v.ok(append([]string{"acl", "explain"}, strings.Fields(question)...)...); !strings.Contains(got, want) {
@@ -46,9 +46,9 @@ func TestRulesAreExplained(t *testing.T) {
 	if got := v.ok("acl", "remove", "billing"); strings.Count(got, "\n") != 3 {
 		t.Errorf("%s", got)
 	}
-	v.fails(1, "there is no such rule about User:billing", "acl", "remove", "billing")
-	v.fails(2, "no resource", "acl", "add", "billing", "read", "orders")
-	v.fails(2, "no action", "acl", "add", "billing", "eat", "topic:orders")
+	v.fails(1, "no matching ACL for User:billing", "acl", "remove", "billing")
+	v.fails(2, "invalid resource", "acl", "add", "billing", "read", "orders")
+	v.fails(2, "unknown action", "acl", "add", "billing", "eat", "topic:orders")
 	v.fails(2, "one action and one resource", "acl", "explain", "billing", "read", "topic:o*")
 }
 
@@ -56,7 +56,7 @@ func TestRulesWithoutPermissions(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}
 	v.fails(1, "authorizer.class.name", "acl", "list")
-	if got := v.ok("acl", "explain", "billing", "read", "topic:orders"); !strings.Contains(got, "may read topic:orders: permissions are off") {
+	if got := v.ok("acl", "explain", "billing", "read", "topic:orders"); !strings.Contains(got, "may read topic:orders: authorization is disabled") {
 		t.Errorf("%q", got)
 	}
 }
@@ -65,12 +65,12 @@ func TestRulesWithoutPermissions(t *testing.T) {
 func TestNobodyMayDoAnything(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, permissionsOn)
 	v := verbs{t, n.addresses["PLAINTEXT"]}
-	v.fails(1, "permission", "topic", "create", "orders")
+	v.fails(1, "authorization denied", "topic", "create", "orders")
 	v.fails(1, "CLUSTER_AUTHORIZATION_FAILED", "user", "add", "alice")
 	if got := v.ok("topic", "list"); strings.Contains(got, "__") {
 		t.Errorf("topics are shown: %s", got)
 	}
-	verbs{t, n.addresses["ROCKETMQ"]}.fails(1, "may not", "delay", "list")
+	verbs{t, n.addresses["ROCKETMQ"]}.fails(1, "is not authorized", "delay", "list")
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 403} {
 		answer, err := http.Get("http://" + n.addresses["HTTP"] + path)
 		must.OK(t, err)

@@ -143,14 +143,14 @@ func TestBenchTransactions(t *testing.T) {
 func TestBenchComplains(t *testing.T) {
 	b := duolog.Start(t)
 	for _, c := range []struct{ args, want string }{
-		{"produce -p amqp", `--protocol is "amqp"`},
-		{"produce --raw --rate 10", "--raw sends batches"},
+		{"produce -p amqp", `invalid --protocol "amqp"`},
+		{"produce --raw --rate 10", "--raw sends Kafka batches"},
 		{"produce --batch -1", "--batch is -1"},
 		{"consume --raw --topic nothing --bootstrap " + b.Kafka(), "nothing"},
-		{"produce --partitions 0", "--partitions is 0, allowed is 1 to 100000"},
+		{"produce --partitions 0", "--partitions is 0, must be 1 to 100000"},
 		{"consume --topic nothing --bootstrap " + b.Kafka(), "nothing"},
-		{"transactions -p rocketmq --bootstrap " + b.NameServer(), "Kafka's, and the protocol is rocketmq"},
-		{"transactions --records-each 0 --bootstrap " + b.Kafka(), "a transaction has 0 records"},
+		{"transactions -p rocketmq --bootstrap " + b.NameServer(), "require the kafka protocol, not rocketmq"},
+		{"transactions --records-each 0 --bootstrap " + b.Kafka(), "records per transaction is 0"},
 		{"latency --rate 0 --bootstrap " + b.Kafka(), "fixed rate"},
 	} {
 		var stdout, stderr bytes.Buffer

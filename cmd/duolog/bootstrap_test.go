@@ -17,5 +17,5 @@ func TestOneOfSeveralAddresses(t *testing.T) {
 		v.ok("topic", "list")
 		v.ok("dlq", "list")
 	}
-	verbs{t, "::1"}.fails(1, "an IPv6 address with its port is written [::1]:9092", "topic", "list")
+	verbs{t, "::1"}.fails(1, "write an IPv6 address with a port as [::1]:9092", "topic", "list")
 }

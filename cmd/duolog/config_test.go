@@ -122,41 +122,41 @@ func TestMistakesAreNamed(t *testing.T) {
 		{name: "unknown yaml key", file: "p.yaml", text: "num:\n  partition: 3", want: []string{`"num.partition"`, `nearest "num.partitions"`, "(line 2)"}},
 		{name: "nothing near", file: "p", text: "x=1", want: []string{`unknown key "x"`}},
 		{name: "unknown variable", env: []string{"DUOLOG_LISTENER=x"}, want: []string{`"DUOLOG_LISTENER"`, `nearest "DUOLOG_LISTENERS"`}},
-		{name: "a slip of the pen", env: []string{"KAFKA_ADVERTISED_LISTNERS=x"}, want: []string{`nearest "KAFKA_ADVERTISED_LISTENERS"`}},
+		{name: "misspelled variable", env: []string{"KAFKA_ADVERTISED_LISTNERS=x"}, want: []string{`nearest "KAFKA_ADVERTISED_LISTENERS"`}},
 		{name: "near to one that is not needed", file: "p", text: "offsets.retention.minute=5", want: []string{`nearest "offsets.retention.minutes"`}},
-		{name: "twice", file: "p", text: "log.dirs=/a\ndata.dir=/b", want: []string{"log.dirs is /a in p (line 1)", "data.dir is /b in p (line 2)", "different values"}},
+		{name: "twice", file: "p", text: "log.dirs=/a\ndata.dir=/b", want: []string{"log.dirs is /a in p (line 1)", "data.dir is /b in p (line 2)", "conflicting values"}},
 		{name: "twice, in file and environment", file: "p", text: "num.partitions=7", env: []string{"DUOLOG_NUM_PARTITIONS=8"},
 			want: []string{"7 in p (line 1)", "8 in environment variable DUOLOG_NUM_PARTITIONS"}},
 		{name: "twice, in environment and flag", env: []string{"KAFKA_NUM_PARTITIONS=8"}, args: []string{"--num-partitions=9"},
 			want: []string{"8 in environment variable KAFKA_NUM_PARTITIONS", "9 in flag --num-partitions"}},
-		{name: "two ports", file: "p", text: "listenPort=1\nlisteners=ROCKETMQ://:2", want: []string{"listenPort, p (line 1)", "p (line 2)", "give it once"}},
-		{name: "twice in two units", file: "p", text: "fileReservedTime=1\nlog.retention.ms=5", want: []string{"different values"}},
-		{name: "no number", file: "p", text: "num.partitions=four", want: []string{"num.partitions, p (line 1)", `"four" is not a whole number`}},
+		{name: "two ports", file: "p", text: "listenPort=1\nlisteners=ROCKETMQ://:2", want: []string{"listenPort, p (line 1)", "p (line 2)", "set it only once"}},
+		{name: "twice in two units", file: "p", text: "fileReservedTime=1\nlog.retention.ms=5", want: []string{"conflicting values"}},
+		{name: "no number", file: "p", text: "num.partitions=four", want: []string{"num.partitions, p (line 1)", `"four" is not an integer`}},
 		{name: "no truth", env: []string{"KAFKA_AUTO_CREATE_TOPICS_ENABLE=perhaps"}, want: []string{"neither true nor false"}},
 		{name: "too large", file: "p", text: "log.retention.hours=9223372036854775807", want: []string{"too large"}},
-		{name: "out of range", args: []string{"--num-partitions=0"}, want: []string{"num.partitions, flag --num-partitions", "0 is not allowed, allowed is 1 to"}},
+		{name: "out of range", args: []string{"--num-partitions=0"}, want: []string{"num.partitions, flag --num-partitions", "0 is not allowed; allowed values: 1 to"}},
 		{name: "no choice", args: []string{"--flush=never"}, want: []string{"flag --flush", `"never" is not allowed`, "sync, async"}},
 		{name: "no role", args: []string{"--process-roles=brokr"}, want: []string{"flag --process-roles", `"brokr" is not allowed`}},
 		{name: "a broker that votes", file: "p", text: "process.roles=broker\ncontroller.quorum.voters=1@h:1\nlisteners=PLAINTEXT://:2,CONTROLLER://:1",
-			want: []string{"names this node, 1: a broker does not vote"}},
-		{name: "a broker without controllers", args: []string{"--process-roles=broker"}, want: []string{"controller.quorum.voters names no controllers"}},
-		{name: "a controller with clients", args: []string{"--process-roles=controller"}, want: []string{"the listener PLAINTEXT is for clients"}},
-		{name: "a controller that nobody reaches", args: []string{"--process-roles=controller", "--listeners=HTTP://:1"}, want: []string{"no listener speaks CONTROLLER"}},
+			want: []string{"lists this node (1): a broker cannot vote"}},
+		{name: "a broker without controllers", args: []string{"--process-roles=broker"}, want: []string{"controller.quorum.voters lists no controllers"}},
+		{name: "a controller with clients", args: []string{"--process-roles=controller"}, want: []string{"listener PLAINTEXT is a client listener"}},
+		{name: "unreachable controller", args: []string{"--process-roles=controller", "--listeners=HTTP://:1"}, want: []string{"listeners has no CONTROLLER listener"}},
 		{name: "broken yaml", file: "p.yaml", text: "a: [", want: []string{"p.yaml"}},
-		{name: "tabs in yaml", file: "p.yaml", text: "num:\n\tpartitions: 5", want: []string{"line 2 begins with a tab"}},
-		{name: "two documents", file: "p.yaml", text: "num.partitions: 5\n---\nnode.id: 1", want: []string{"line 2: a second document"}},
-		{name: "no keys", file: "p.yaml", text: "num.partitions=5", want: []string{"line 1: there is no key"}},
+		{name: "tabs in yaml", file: "p.yaml", text: "num:\n\tpartitions: 5", want: []string{"line 2 starts with a tab"}},
+		{name: "two documents", file: "p.yaml", text: "num.partitions: 5\n---\nnode.id: 1", want: []string{"line 2: multiple YAML documents"}},
+		{name: "no keys", file: "p.yaml", text: "num.partitions=5", want: []string{"line 1: expected a key"}},
 		{name: "keys in a list", file: "p.yaml", text: "listeners:\n- name: PLAINTEXT", want: []string{"listeners: a list"}},
 		{name: "anchors that lead to themselves", file: "p.yaml", text: "a: &a [*a]", want: []string{"contains itself"}},
 		{name: "broken json", file: "p.json", text: "{\"num.partitions\": 5,\n}", want: []string{"p.json", "line 2"}},
-		{name: "cut json", file: "p.json", text: "{\"num.partitions\": 5,", want: []string{"ends before its last brace"}},
-		{name: "twice in json", file: "p.json", text: "{\"node.id\": 5,\n\"node.id\": 6}", want: []string{`line 2: "node.id" is given twice`}},
-		{name: "a legacy code page", file: "p", text: "\ncluster.name=caf\xe9", want: []string{"cluster.name, p (line 2)", "not UTF-8"}},
-		{name: "a legacy code page in json", file: "p.json", text: "{\"cluster.name\": \"caf\xe9\"}", want: []string{"cluster.name, p.json (line 1)", "not UTF-8"}},
-		{name: "a legacy code page in the environment", env: []string{"KAFKA_BROKER_RACK=z\xfcri"}, want: []string{"KAFKA_BROKER_RACK", "not UTF-8"}},
-		{name: "a path of Windows", file: "p", text: `log.dirs=C:\kafka\logs`, want: []string{"log.dirs, p (line 1)", "path of Windows"}},
-		{name: "half a number", file: "p.yaml", text: "num.partitions: 1.5", want: []string{`"1.5" is not a whole number`}},
-		{name: "broken escape", file: "p", text: `a=\u12`, want: []string{"line 1", "unfinished"}},
+		{name: "cut json", file: "p.json", text: "{\"num.partitions\": 5,", want: []string{"missing closing brace"}},
+		{name: "twice in json", file: "p.json", text: "{\"node.id\": 5,\n\"node.id\": 6}", want: []string{`line 2: duplicate key "node.id"`}},
+		{name: "a legacy code page", file: "p", text: "\ncluster.name=caf\xe9", want: []string{"cluster.name, p (line 2)", "not valid UTF-8"}},
+		{name: "a legacy code page in json", file: "p.json", text: "{\"cluster.name\": \"caf\xe9\"}", want: []string{"cluster.name, p.json (line 1)", "not valid UTF-8"}},
+		{name: "a legacy code page in the environment", env: []string{"KAFKA_BROKER_RACK=z\xfcri"}, want: []string{"KAFKA_BROKER_RACK", "not valid UTF-8"}},
+		{name: "a path of Windows", file: "p", text: `log.dirs=C:\kafka\logs`, want: []string{"log.dirs, p (line 1)", "Windows path"}},
+		{name: "half a number", file: "p.yaml", text: "num.partitions: 1.5", want: []string{`"1.5" is not an integer`}},
+		{name: "broken escape", file: "p", text: `a=\u12`, want: []string{"line 1", "incomplete"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -180,13 +180,13 @@ func TestMistakesAreNamed(t *testing.T) {
 
 // TestKafkaOnlyVariables checks that a Kafka-only setting is treated the same in the environment as in a file.
 func TestVariablesAreJudgedAsKeys(t *testing.T) {
-	for _, variable := range []string{"KAFKA_AUTHORIZER_CLASS_NAME=a.B", "KAFKA_SASL_ENABLED_MECHANISMS=GSSAPI", "KAFKA_SUPER_USERS=User:a"} {
-		if _, err := load(t, nil, []string{variable}); err == nil || !strings.Contains(err.Error(), "not served") {
+	for variable, want := range map[string]string{"KAFKA_AUTHORIZER_CLASS_NAME=a.B": "not supported", "KAFKA_SASL_ENABLED_MECHANISMS=GSSAPI": "not supported", "KAFKA_SUPER_USERS=User:a": "authorizer.class.name is not"} {
+		if _, err := load(t, nil, []string{variable}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", variable, err)
 		}
 	}
 	const ofListener = "KAFKA_LISTENER_NAME_CLIENT_SSL_KEYSTORE_LOCATION=a"
-	if _, err := load(t, nil, []string{ofListener}); err == nil || !strings.Contains(err.Error(), "no such listener") {
+	if _, err := load(t, nil, []string{ofListener}); err == nil || !strings.Contains(err.Error(), "unknown listener") {
 		t.Errorf("%s: %v", ofListener, err)
 	}
 	if o, err := load(t, nil, []string{ofListener, "KAFKA_LISTENERS=CLIENT://:1", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CLIENT:SSL"}); err != nil || o.Listeners[0].OwnTLS.Keystore != "a" {
@@ -245,7 +245,7 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 // TestFileWarnings checks that suspicious values cause a warning but are applied.
 func TestNotesOfFiles(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "the settings file p sets nothing", "cluster.name=shop # ours": `the value is "shop # ours", with what looks like a comment`,
+		"": "configuration file p contains no settings", "cluster.name=shop # ours": `value "shop # ours" appears to contain a comment`,
 	} {
 		if o, err := load(t, map[string]string{"p": text}, nil, "--config=p"); err != nil || len(o.Notes) != 1 || !strings.Contains(o.Notes[0].Text, want) {
 			t.Errorf("%q: %v, %v", text, o.Notes, err)
@@ -268,7 +268,7 @@ func TestSettingsFilesOnDisk(t *testing.T) {
 	dir := t.TempDir()
 	large := filepath.Join(dir, "large")
 	writeFile(t, large, strings.Repeat("#", maxConfigBytes+1))
-	for name, want := range map[string]string{dir: "is a directory", filepath.Join(dir, "nowhere"): "no such file", large: "more than 1048576 bytes"} {
+	for name, want := range map[string]string{dir: "is a directory", filepath.Join(dir, "nowhere"): "no such file", large: "larger than 1048576 bytes"} {
 		if code, _, stderr := command(t, "config", "check", name); code != 1 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: code %d, %s", name, code, stderr)
 		}
@@ -347,7 +347,7 @@ func TestVariablesOfImages(t *testing.T) {
 		}
 	}
 	for variable, want := range map[string]string{
-		"KAFKA_CFG_SASL_ENABLED_MECHANISMS=PLAIN": "no listener asks for logins", "KAFKA_CFG_NUM_PARTITION=3": `nearest "KAFKA_CFG_NUM_PARTITIONS"`,
+		"KAFKA_CFG_SASL_ENABLED_MECHANISMS=PLAIN": "no listener requires authentication", "KAFKA_CFG_NUM_PARTITION=3": `nearest "KAFKA_CFG_NUM_PARTITIONS"`,
 	} {
 		if _, err := load(t, nil, []string{variable}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", variable, err)

@@ -48,8 +48,8 @@ func TestDelayVerbs(t *testing.T) {
 	if got := v.ok("delay", "recall", all.Delayed[0].Handle, all.Delayed[1].Handle); !strings.Contains(got, "recalled second of late\n") {
 		t.Errorf("recall says %q", got)
 	}
-	v.fails(1, "does not wait", "delay", "recall", all.Delayed[1].Handle)
-	v.fails(2, "no recall handle", "delay", "recall", "nonsense")
+	v.fails(1, "is not pending", "delay", "recall", all.Delayed[1].Handle)
+	v.fails(2, "invalid recall handle", "delay", "recall", "nonsense")
 	v.fails(1, "nosuch", "delay", "list", "nosuch")
 	v.fails(2, "either a topic or --handle", "delay", "flush")
 	if got := v.ok("delay", "flush", "--handle", all.Delayed[3].Handle); got != "delivered 1 message\n" {

@@ -117,7 +117,7 @@ func TestDeadLetters(t *testing.T) {
 	for _, m := range read("get", "%RETRY%billing", "--key", "k1") { // dead-letter them again
 		giveUp(t, n.addresses["ROCKETMQ"], "billing", &m)
 	}
-	if got := v.ok("dlq", "purge", "billing"); got != "purged 3 dead letters of billing\n" {
+	if got := v.ok("dlq", "purge", "billing"); got != "purged 3 dead letters of group billing\n" {
 		t.Errorf("purge says %q", got)
 	}
 	if got := read("dlq", "show", "billing"); len(got) != 0 {

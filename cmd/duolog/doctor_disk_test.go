@@ -16,7 +16,7 @@ func TestDoctorDiskAdvice(t *testing.T) {
 		want, not     string
 	}{
 		{"space", "duolog_disk_used_ratio 0.5\nduolog_disk_free_bytes 1e+09\n", well, "50 % full", "enlarge"},
-		{"near the watermark", "duolog_disk_used_ratio 0.88\nduolog_disk_free_bytes 1e+09\n", dubious, "from 95 % on", "topics"},
+		{"near the watermark", "duolog_disk_used_ratio 0.88\nduolog_disk_free_bytes 1e+09\n", dubious, "at 95 % or more", "topics"},
 		{"reserve", "duolog_disk_used_ratio 0.6\nduolog_disk_free_bytes 1e+06\nduolog_disk_reserve_bytes 2097152\n", wrong,
 			"2 MiB are reserved", "95 %"},
 		{"stalled", "duolog_disk_used_ratio 1\nduolog_disk_stalled_writes 2\n", wrong, "waiting for free space", "topics"},

@@ -42,7 +42,7 @@ func TestDoctorOfAWellNode(t *testing.T) {
 			t.Errorf("%s: %+v", what, f)
 		}
 	}
-	if text := v.ok("doctor"); !strings.Contains(text, "✔ node 1, listener PLAINTEXT") || !strings.Contains(text, " 0 wrong") {
+	if text := v.ok("doctor"); !strings.Contains(text, "✔ node 1, listener PLAINTEXT") || !strings.Contains(text, " 0 failed") {
 		t.Error(text)
 	}
 }
@@ -54,11 +54,11 @@ func TestDoctorNamesWhoCannotConnect(t *testing.T) {
 		"--advertised-listeners", "OUTSIDE://no-such-host.invalid:9092,ROCKETMQ://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", n.addresses["PLAINTEXT"])
 	if f := found["node 1, listener OUTSIDE"]; f.Verdict != wrong || !strings.Contains(f.Says, "Kafka clients") ||
-		!strings.Contains(f.Says, "does not resolve here") || !strings.Contains(f.Mend, "OUTSIDE://"+n.addresses["OUTSIDE"]) {
+		!strings.Contains(f.Says, "does not resolve on this machine") || !strings.Contains(f.Mend, "OUTSIDE://"+n.addresses["OUTSIDE"]) {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener NAMESRV"]; f.Verdict != wrong || !strings.Contains(f.Says, "routes lead to broker") ||
-		!strings.Contains(f.Says, "nothing listens there") {
+	if f := found["node 1, listener NAMESRV"]; f.Verdict != wrong || !strings.Contains(f.Says, "routes include broker") ||
+		!strings.Contains(f.Says, "the connection was refused") {
 		t.Errorf("%+v", f)
 	}
 	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != well {
@@ -73,7 +73,7 @@ func TestDoctorBlamesTheNodeThatDoesNotAnswer(t *testing.T) {
 	startNode(t, "--node-id", "2", "--data-dir", t.TempDir(), "--listeners", listeners,
 		"--controller-quorum-voters", "1@"+one.addresses["CONTROLLER"], "--advertised-listeners", "PLAINTEXT://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", one.addresses["PLAINTEXT"])
-	if f := found["node 2"]; f.Verdict != wrong || !strings.Contains(f.Says, "nothing listens there") || !strings.Contains(f.Mend, "start the node") {
+	if f := found["node 2"]; f.Verdict != wrong || !strings.Contains(f.Says, "the connection was refused") || !strings.Contains(f.Mend, "start the node") {
 		t.Errorf("%+v", f)
 	}
 	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != well {
@@ -111,15 +111,15 @@ func TestDoctorSeesACertificateEnd(t *testing.T) {
 func TestDoctorWithoutANode(t *testing.T) {
 	dir := t.TempDir()
 	nowhere := []string{"--bootstrap", "127.0.0.1:1", "--data-dir", dir}
-	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != wrong || !strings.Contains(f["data directory"].Says, "holds no data") {
+	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != wrong || !strings.Contains(f["data directory"].Says, "contains no node data") {
 		t.Errorf("%+v", f)
 	}
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != dubious || !strings.Contains(f.Says, "a node runs on") || !strings.Contains(f.Says, "pid") {
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != dubious || !strings.Contains(f.Says, "a node is running on") || !strings.Contains(f.Says, "pid") {
 		t.Errorf("%+v", f)
 	}
 	n.stop()
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != well || !strings.Contains(f.Says, "no node runs on it") {
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != well || !strings.Contains(f.Says, "not in use by a node") {
 		t.Errorf("%+v", f)
 	}
 	startNode(t, "--data-dir", dir, "--listeners", freePorts) // doctor must have left the directory usable
@@ -150,7 +150,7 @@ func TestDoctorKnowsWhatClientsSayOfCertificates(t *testing.T) {
 	show(ca, "shop.example", 100)
 	look(0, dubious, "No subject alternative names")
 	show(ca, "127.0.0.1", 100)
-	look(0, well, "have to trust CN=shop")
+	look(0, well, "must trust CN=shop")
 
 	pair, err := tls.LoadX509KeyPair(file, file)
 	must.OK(t, err)

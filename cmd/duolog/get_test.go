@@ -105,26 +105,26 @@ func TestGet(t *testing.T) {
 	if get("orders", "--time", "1h", "--limit", "2"); len(found) != 2 {
 		t.Errorf("the first two are %+v", found)
 	}
-	v.fails(1, "no message that was stored at 2100-01-01", "get", "orders", "--time", "2100-01-01T00:00:00Z")
+	v.fails(1, "no message stored at or after 2100-01-01", "get", "orders", "--time", "2100-01-01T00:00:00Z")
 	v.fails(1, `no message with key "nobody"`, "get", "orders", "--key", "nobody")
-	v.fails(1, `no message with key "order-42" that was stored in that time`, "get", "orders", "--key", "order-42", "--end", "2h")
+	v.fails(1, `no message with key "order-42" in that time range`, "get", "orders", "--key", "order-42", "--end", "2h")
 	v.fails(1, `no message with the unique id "7F0001"`, "get", "orders", "--id", "7F0001")
-	v.fails(1, "there is no message with the id", "get", "--id", sent[0].OffsetMsgID[:16]+"00FF000000000000")
+	v.fails(1, "not found", "get", "--id", sent[0].OffsetMsgID[:16]+"00FF000000000000")
 	v.fails(1, `did you mean "orders"?`, "get", "ordrs", "--key", "order-42")
-	v.fails(1, `has no queue 7, it has 2 queues`, "get", "orders", "--offset", "0", "--queue", "7")
-	v.fails(1, `has no offset 5, it has 0 to`, "get", "orders", "--offset", "5", "--queue", "1")
+	v.fails(1, `has no queue 7; it has 2 queues`, "get", "orders", "--offset", "0", "--queue", "7")
+	v.fails(1, `has no offset 5; its offsets are 0 to`, "get", "orders", "--offset", "5", "--queue", "1")
 	v.fails(2, "one of --key, --id, --offset and --time", "get", "orders")
-	v.fails(2, "2 of them are given", "get", "orders", "--key", "a", "--id", "b")
-	v.fails(2, "which topic?", "get", "--key", "a")
-	v.fails(2, "--queue belongs to --offset", "get", "orders", "--key", "a", "--queue", "1")
-	v.fails(2, "neither a time", "get", "orders", "--key", "a", "--begin", "yesterday")
+	v.fails(2, "got 2", "get", "orders", "--key", "a", "--id", "b")
+	v.fails(2, "a topic is required", "get", "--key", "a")
+	v.fails(2, "--queue and --partition require --offset", "get", "orders", "--key", "a", "--queue", "1")
+	v.fails(2, "invalid --begin", "get", "orders", "--key", "a", "--begin", "yesterday")
 	v.fails(2, "--offset is -1", "get", "orders", "--offset", "-1")
-	v.fails(2, "--output is", "get", "orders", "--key", "a", "-o", "xml")
+	v.fails(2, "invalid --output", "get", "orders", "--key", "a", "-o", "xml")
 }
 
 func TestGetAsksSomethingElse(t *testing.T) {
 	other := loopback.Serve(t, func(c net.Conn) { _, _ = c.Write([]byte("220 mail.example ESMTP\r\n")) })
-	verbs{t, other}.fails(1, "as a RocketMQ broker does", "get", "orders", "--key", "a")
+	verbs{t, other}.fails(1, "does not speak the RocketMQ remoting protocol", "get", "orders", "--key", "a")
 }
 
 // follower is a writer that sends each line to a channel.
@@ -169,7 +169,7 @@ func TestTail(t *testing.T) {
 	v.fails(1, "at character 10: a string was expected", "tail", "orders", "-n", "0", "--filter", "TAGS IN (open)")
 	v.fails(1, "[tag filter]", "tail", "orders", "--tag", "paid", "--filter", "TAGS = 'paid'")
 	v.fails(1, `did you mean "orders"?`, "tail", "ordrs", "--follow=false")
-	v.fails(2, "a topic's name", "tail")
+	v.fails(2, "a topic name", "tail")
 	v.fails(2, "--records is -1", "tail", "orders", "-n", "-1")
 
 	ctx, cancel := context.WithCancel(context.Background())

@@ -51,10 +51,10 @@ func TestGroupIsPaused(t *testing.T) {
 		t.Errorf("alter: %q", got)
 	}
 	v.fails(1, `nearest "retry.max"`, "group", "alter", "billing", "--config", "retry.maxx=3")
-	v.fails(2, "nothing is to be changed", "group", "alter", "billing")
+	v.fails(2, "no changes", "group", "alter", "billing")
 
 	member := consumeAs(t, v.bootstrap, "kafkas", "orders", 2)
-	v.fails(1, `group "kafkas" has Kafka consumers`, "group", "pause", "kafkas")
+	v.fails(1, `cannot pause group "kafkas"`, "group", "pause", "kafkas")
 	member.Close()
 }
 
@@ -70,9 +70,9 @@ func TestVerbsTakeEitherAddress(t *testing.T) {
 		}
 	}
 	v := verbs{t, n.addresses["HTTP"]}
-	v.fails(1, "it speaks HTTP; --bootstrap is a node's address for Kafka or RocketMQ clients", "topic", "list")
+	v.fails(1, "the peer is an HTTP server; --bootstrap must be a node's Kafka or RocketMQ address", "topic", "list")
 
 	lone := startNode(t, "--data-dir", t.TempDir(), "--listeners", "ROCKETMQ://127.0.0.1:0")
 	v = verbs{t, lone.addresses["ROCKETMQ"]}
-	v.fails(1, "names no Kafka address", "topic", "list")
+	v.fails(1, "advertises no Kafka address", "topic", "list")
 }

@@ -35,5 +35,5 @@ func TestResetToATimeOfStoring(t *testing.T) {
 			t.Errorf("%q: %d of %d partitions begin behind a message, want %d of 4", way.args, passed, partitions, way.passed)
 		}
 	}
-	v.fails(2, "--stored belongs to --to-time", "group", "reset", "billing", "--to-latest", "--stored")
+	v.fails(2, "--stored requires --to-time", "group", "reset", "billing", "--to-latest", "--stored")
 }

@@ -72,11 +72,11 @@ func TestTopicIsAltered(t *testing.T) {
 		one[0].Name != "cleanup.policy" || *one[0].Value != "delete" || one[0].IsSet || one[0].Doc == "" {
 		t.Errorf("%+v, %v", one, err)
 	}
-	v.fails(2, "nothing is to be changed", "topic", "alter", "orders")
+	v.fails(2, "no changes", "topic", "alter", "orders")
 	v.fails(2, "not of the form KEY=VALUE", "topic", "alter", "orders", "--config", "retention.ms")
 	v.fails(1, `nearest "retention.ms"`, "topic", "alter", "orders", "--config", "retention.mss=1", "--partitions", "9")
-	v.fails(1, "can't fall to 2", "topic", "alter", "orders", "--partitions", "2")
-	v.fails(1, "can't fall to -2", "topic", "alter", "orders", "--partitions", "-2")
+	v.fails(1, "cannot be reduced to 2", "topic", "alter", "orders", "--partitions", "2")
+	v.fails(1, "cannot be reduced to -2", "topic", "alter", "orders", "--partitions", "-2")
 	v.fails(1, `did you mean "orders"`, "topic", "alter", "ordrs", "--partitions", "9")
 	v.fails(1, `did you mean "orders"`, "topic", "config", "ordrs")
 	if got := v.ok("topic", "describe", "orders", "-o", "json"); strings.Count(got, `"partition"`) != 3 {
@@ -143,13 +143,13 @@ func TestGroupIsReset(t *testing.T) {
 	if got := fields(v.ok("group", "describe", "billing"), "billing"); got != "billing consumer Empty 0 0 0s" {
 		t.Errorf("describe: %q", got)
 	}
-	v.fails(2, "give one of", "group", "reset", "billing")
-	v.fails(2, "give one of", "group", "reset", "billing", "--to-latest", "--shift", "1")
-	v.fails(2, "offsets begin at 0", "group", "reset", "billing", "--to-offset", "-1")
-	v.fails(2, "neither like", "group", "reset", "billing", "--to-time", "yesterday")
-	v.fails(2, "is no partition", "group", "reset", "billing", "--to-latest", "--topic", "orders:x")
-	v.fails(1, "no partition 7", "group", "reset", "billing", "--to-latest", "--topic", "orders:7")
-	v.fails(1, "name topics", "group", "reset", "nobody", "--to-latest")
+	v.fails(2, "specify exactly one of", "group", "reset", "billing")
+	v.fails(2, "specify exactly one of", "group", "reset", "billing", "--to-latest", "--shift", "1")
+	v.fails(2, "must not be negative", "group", "reset", "billing", "--to-offset", "-1")
+	v.fails(2, "invalid --to-time", "group", "reset", "billing", "--to-time", "yesterday")
+	v.fails(2, "invalid partition", "group", "reset", "billing", "--to-latest", "--topic", "orders:x")
+	v.fails(1, "partition 7 does not exist", "group", "reset", "billing", "--to-latest", "--topic", "orders:7")
+	v.fails(1, "specify topics", "group", "reset", "nobody", "--to-latest")
 	v.fails(1, `did you mean "billing"`, "group", "describe", "biling")
 	// Resetting offsets creates a group that does not exist.
 	v.ok("group", "reset", "fresh", "--to-latest", "--topic", "orders:1")

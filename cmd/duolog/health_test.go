@@ -17,7 +17,7 @@ func TestHealth(t *testing.T) {
 	if code, stdout, _ = command(t, "health", "--http", "127.0.0.1:1", "-o", "json"); code != 1 || !strings.Contains(stdout, `"ready": false`) {
 		t.Errorf("nothing there, as JSON: exit %d, %q", code, stdout)
 	}
-	if code, _, stderr = command(t, "health", "--http", "127.0.0.1:1"); code != 1 || !strings.Contains(stderr, "no node answers at 127.0.0.1:1 (--http)") {
+	if code, _, stderr = command(t, "health", "--http", "127.0.0.1:1"); code != 1 || !strings.Contains(stderr, "cannot reach a node at 127.0.0.1:1 (--http)") {
 		t.Errorf("nothing there: exit %d, %q", code, stderr)
 	}
 	if code, _, stderr = command(t, "health", "--http", "not an address"); code != 2 || !strings.Contains(stderr, "--http") {

@@ -34,11 +34,11 @@ func TestCommandsThatAreNone(t *testing.T) {
 	for line, want := range map[string]string{
 		"topic create orders --partitions 4":   "",
 		"topic lst":                            "did you mean duolog topic list?",
-		"frobnicate":                           "there is no duolog frobnicate",
+		"frobnicate":                           "unknown command duolog frobnicate",
 		"topic create orders --partitons 4":    "did you mean --partitions?",
 		"topic create orders --partitions few": "invalid argument",
-		"topic create":                         "takes a topic's name",
-		"config explain log.retention.mss":     "there is no setting log.retention.mss",
+		"topic create":                         "takes a topic name",
+		"config explain log.retention.mss":     "unknown setting log.retention.mss",
 	} {
 		switch err := takes(strings.Fields(line), false); {
 		case want == "" && err != nil:
@@ -78,7 +78,7 @@ func takes(args []string, inText bool) error {
 			name, _, _ := strings.Cut(arg, "=")
 			_, _, own := broker.FindSetting(name)
 			if _, others := broker.FindForeign(name); !own && !others && name != strings.ToUpper(name) { // upper-case names are placeholders
-				return fmt.Errorf("there is no setting %s", name)
+				return fmt.Errorf("unknown setting %s", name)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ func TestMemoryFollowsTheControlGroup(t *testing.T) {
 		files map[string]string
 		want  int64
 	}{
-		"nothing is told":    {nil, math.MaxInt64},
+		"no limit is known":  {nil, math.MaxInt64},
 		"only the machine's": {map[string]string{"/proc/meminfo": machine, "/sys/fs/cgroup/memory.max": "max\n"}, 8000000 << 10},
 		"a container":        {map[string]string{"/proc/meminfo": machine, "/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "536870912\n"}, 512 << 20},
 		"a service within a slice": {map[string]string{

@@ -24,21 +24,21 @@ func TestMqadminIsTranslated(t *testing.T) {
 		{"queryMsgByOffset -t orders -b broker-0 -i 1 -o 42", "get orders --broker=broker-0 --queue=1 --offset=42"},
 		{"queryMsgByKey -t orders -k k1 --maxNum 5", "get orders --key=k1 --limit=5"},
 		{"sendMessage -t orders -p hello -b broker-1 -i 0", "produce orders hello --broker=broker-1 --queue=0"},
-		{"sendMessage -t orders -p hello -b broker-1", "usage: mqadmin's sendMessage needs the option -i where -b names a broker"},
+		{"sendMessage -t orders -p hello -b broker-1", "usage: mqadmin sendMessage requires option -i when -b is given"},
 		{"printMsg -t orders -s paid", "tail orders --records=1000 --tag=paid --follow=false"},
 		{"consumeMessage -t orders -c 2", "tail orders --records=1000 --records=2 --follow=false"},
 		{"updateBrokerConfig -c DefaultCluster -k fileReservedTime -v 48", "config set fileReservedTime=48 --all-nodes"},
-		{"resetOffsetByTime -g billing -t orders -s now -b h:1 -q 0", "usage: mqadmin's resetOffsetByTime has no option -q here"},
-		{"queryMsgById -i 7F00 -g billing -d client", "usage: mqadmin's queryMsgById has no option -d here"},
+		{"resetOffsetByTime -g billing -t orders -s now -b h:1 -q 0", "usage: mqadmin resetOffsetByTime: option -q is not supported"},
+		{"queryMsgById -i 7F00 -g billing -d client", "usage: mqadmin queryMsgById: option -d is not supported"},
 		{"updateBrokerConfig -b h:1 -k fileReservedTime -v 48", "config set fileReservedTime=48 --bootstrap=h:1"},
 		{"consumerProgress", "group list"},
 		{"consumerProgress -g billing", "group describe billing"},
 		{"resetOffsetByTime -g billing -t orders -s -1", "group reset billing --topic=orders --to-time=" + itoa(now) + " --stored"},
 		{"resetOffsetByTime -g billing -t orders -s 2026-01-31#09:00:00:000", "group reset billing --topic=orders --to-time=" + itoa(now) + " --stored"},
-		{"deleteTopic -c DefaultCluster", "usage: mqadmin's deleteTopic needs the option -t"},
-		{"resetOffsetByTime -g billing -t orders -s soon", `usage; -s is "soon"`},
-		{"topiclist", "usage: mqadmin's topiclist is not known here; did you mean topicList?"},
-		{"topicList orders", `usage: "orders" is no option of mqadmin`},
+		{"deleteTopic -c DefaultCluster", "usage: mqadmin deleteTopic requires option -t"},
+		{"resetOffsetByTime -g billing -t orders -s soon", `usage; invalid -s "soon"`},
+		{"topiclist", "usage: unsupported mqadmin command topiclist; did you mean topicList?"},
+		{"topicList orders", `usage: invalid mqadmin option "orders"`},
 	} {
 		words := strings.Fields(c.old)
 		given, err := oldOptions(words[1:])
@@ -90,7 +90,7 @@ func TestMqadminVerbs(t *testing.T) {
 	if code, _, stderr := command(t, "mqadmin", "topicList"); code != 0 || !strings.Contains(stderr, n.addresses["NAMESRV"]) {
 		t.Errorf("by NAMESRV_ADDR: code %d: %s", code, stderr)
 	}
-	if code, _, stderr := command(t, "topicList"); code != 2 || !strings.Contains(stderr, "is here duolog topic list") {
+	if code, _, stderr := command(t, "topicList"); code != 2 || !strings.Contains(stderr, "is duolog topic list") {
 		t.Errorf("topicList: code %d, %s", code, stderr)
 	}
 	if code, stdout, _ := command(t, "mqadmin"); code != 0 || !strings.Contains(stdout, "duolog get <-t> --key=<-k>") {

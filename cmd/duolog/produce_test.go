@@ -35,7 +35,7 @@ func TestProduce(t *testing.T) {
 		t.Errorf("a delayed message is there: %s", got)
 	}
 	rocket.fails(1, "has no queue 99", "produce", "orders", "x", "--queue", "99")
-	rocket.fails(2, "takes a topic's name", "produce")
+	rocket.fails(2, "takes a topic name", "produce")
 	kafka.ok("topic", "purge", "orders")
 	if got := rocket.ok("tail", "orders", "--follow=false"); got != "" {
 		t.Errorf("a purged topic has %s", got)

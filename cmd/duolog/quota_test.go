@@ -12,7 +12,7 @@ func TestQuotasComeAndGo(t *testing.T) {
 	}
 	v.ok("quota", "remove", "user:alice,client-id:*")
 	v.fails(1, "has no quota", "quota", "remove", "user:alice,client-id:*")
-	v.fails(1, "no quota of", "quota", "set", "ip:10.0.0.1", "producer_byte_rate=1")
-	v.fails(2, "is nobody", "quota", "set", "alice", "producer_byte_rate=1")
+	v.fails(1, "is not a valid quota", "quota", "set", "ip:10.0.0.1", "producer_byte_rate=1")
+	v.fails(2, "invalid quota entity", "quota", "set", "alice", "producer_byte_rate=1")
 	v.fails(2, "LIMIT=NUMBER", "quota", "set", "user:alice", "producer_byte_rate=much")
 }

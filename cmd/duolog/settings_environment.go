@@ -149,7 +149,7 @@ func isMisspelled(variable string, spelled []string) bool {
 
 func unknownVariable(name, prefix string, spelled []string) error {
 	if n := broker.Nearest(ownPrefix+strings.TrimPrefix(name, prefix), spelled); n != "" {
-		return fmt.Errorf("unknown environment variable %q; did you mean %q?", name, prefix+strings.TrimPrefix(n, ownPrefix))
+		return fmt.Errorf("unknown environment variable %q; nearest %q", name, prefix+strings.TrimPrefix(n, ownPrefix))
 	}
 	return fmt.Errorf("unknown environment variable %q", name)
 }

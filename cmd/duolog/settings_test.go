@@ -23,7 +23,7 @@ func TestSettingsByCommand(t *testing.T) {
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts, "--config", file)
 	v := verbs{t, n.addresses["PLAINTEXT"]}
 	told := v.ok("config", "explain", "defaultTopicQueueNums")
-	for _, part := range []string{"num.partitions\n", "without a number", "1 to 100000", "immediately", file + " (line 2)"} {
+	for _, part := range []string{"num.partitions\n", "default number of partitions", "1 to 100000", "immediately", file + " (line 2)"} {
 		if !strings.Contains(told, part) {
 			t.Errorf("explained without %q:\n%s", part, told)
 		}
@@ -49,7 +49,7 @@ func TestSettingsByCommand(t *testing.T) {
 	if got := fields(v.ok("config", "set", "--all-nodes", "group.max.size=9"), "group.max.size"); got != "group.max.size 9 all nodes 2147483647" {
 		t.Errorf("set on all nodes: %s", got)
 	}
-	v.fails(1, "read when a node starts", "config", "set", "data.dir=elsewhere")
+	v.fails(1, "is a static setting", "config", "set", "data.dir=elsewhere")
 	v.fails(1, `nearest "num.partitions"`, "config", "set", "num.partition=3")
 	v.fails(1, "duolog topic config NAME retention.ms", "config", "explain", "retention.ms")
 	v.fails(1, `did you mean "listeners"?`, "config", "get", "listener")
@@ -92,7 +92,7 @@ func TestSettingsOfTheLogsChange(t *testing.T) {
 		}
 	}
 	_, stderr := n.stop()
-	if !strings.Contains(stderr, `"msg":"stopping`) {
+	if !strings.Contains(stderr, `"msg":"shutting down`) {
 		t.Errorf("log.format=json does not hold:\n%s", stderr)
 	}
 }
@@ -100,7 +100,7 @@ func TestSettingsOfTheLogsChange(t *testing.T) {
 // TestConfigExplainWithoutNode checks that config explain works without a running node.
 func TestASettingIsExplainedWithoutANode(t *testing.T) {
 	code, stdout, stderr := command(t, "config", "explain", "flush", "--bootstrap", "127.0.0.1:1")
-	if code != 0 || !strings.Contains(stdout, "sync, async") || !strings.Contains(stderr, "not known") {
+	if code != 0 || !strings.Contains(stdout, "sync, async") || !strings.Contains(stderr, "current value unavailable") {
 		t.Errorf("%d\n%s\n%s", code, stdout, stderr)
 	}
 }
@@ -153,7 +153,7 @@ func TestSettingsByRocketMQsTools(t *testing.T) {
 	if got := fields(v.ok("config", "get", "log.retention.ms"), "log.retention.ms"); got != "log.retention.ms 10800000 node, while it runs 604800000" {
 		t.Error(got)
 	}
-	if answer := update("defaultTopicQueueNums=3\nlistenPort=1"); answer.Code == 0 || !strings.Contains(answer.Remark, "read when a node starts") {
+	if answer := update("defaultTopicQueueNums=3\nlistenPort=1"); answer.Code == 0 || !strings.Contains(answer.Remark, "is a static setting") {
 		t.Errorf("%+v", answer)
 	}
 	if got := fields(v.ok("config", "get", "num.partitions"), "num.partitions"); !strings.HasPrefix(got, "num.partitions 9 ") {

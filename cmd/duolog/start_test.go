@@ -152,7 +152,7 @@ func TestTopicVerbs(t *testing.T) {
 	expect(2, "KEY=VALUE", "create", "strange", "--config", "nonsense")
 	expect(0, "orders     3", "list")
 	expect(1, `did you mean "orders"`, "describe", "ordrs")
-	expect(2, "topic's name", "describe")
+	expect(2, "topic name", "describe")
 	expect(2, "text or json", "list", "-o", "xml")
 
 	code, stdout, stderr := topic("describe", "orders", "-o", "json")
@@ -208,8 +208,8 @@ func TestAStartThatFails(t *testing.T) {
 		{"port in use", []string{"--data-dir", t.TempDir(), "--listeners", "PLAINTEXT://" + n.addresses["PLAINTEXT"]}, "in use by another program"},
 		{"no such address", []string{"--data-dir", t.TempDir(), "--listeners", "PLAINTEXT://192.0.2.1:0"}, "PLAINTEXT"},
 		{"unwritable", []string{"--data-dir", filepath.Join(file, "data"), "--listeners", freePorts}, file},
-		{"another cluster's", []string{"--data-dir", other, "--listeners", freePorts, "--cluster-id", "mine"}, `the configuration says "mine"`},
-		{"another node's", []string{"--data-dir", other, "--listeners", freePorts, "--node-id", "7"}, "the configuration says 7"},
+		{"another cluster's", []string{"--data-dir", other, "--listeners", freePorts, "--cluster-id", "mine"}, `cluster.id is "mine"`},
+		{"another node's", []string{"--data-dir", other, "--listeners", freePorts, "--node-id", "7"}, "node.id is 7"},
 		{"shards of another cluster", []string{"--data-dir", mixed, "--listeners", freePorts}, "shard"},
 		{"unknown setting", []string{"--data-dir", t.TempDir(), "--listners", freePorts}, "unknown flag"},
 		{"wrong listener", []string{"--data-dir", t.TempDir(), "--listeners", "PLAINTXT://:0"}, "nearest PLAINTEXT"},

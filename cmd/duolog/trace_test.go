@@ -77,12 +77,12 @@ func TestTrace(t *testing.T) {
 		}
 	}
 	text := v.ok("trace", "k2", "--topic", "orders")
-	for _, want := range []string{"orders partition 0   keys k2 both   11 bytes\n", "by billing, at 127.0.0.1:", "took 12ms, failed\n", "has read it\n", "gets it once more\n"} {
+	for _, want := range []string{"orders partition 0   keys k2 both   11 bytes\n", "by billing, at 127.0.0.1:", "took 12ms, failed\n", "  consumed\n", "retrying\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
 		}
 	}
-	v.fails(1, `no topic has a message with key or id "nobody", and no client has traced one`, "trace", "nobody")
+	v.fails(1, `no topic has a message with key or id "nobody", and no client trace was found`, "trace", "nobody")
 	v.fails(1, `did you mean "orders"?`, "trace", "k1", "--topic", "ordrs")
 	v.fails(2, "--limit is 0", "trace", "k1", "--limit", "0")
 	v.fails(2, "the key is empty", "trace", "")

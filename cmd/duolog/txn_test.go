@@ -40,13 +40,13 @@ func TestTxnVerbs(t *testing.T) {
 	if text := v.ok("txn", "list"); !strings.Contains(text, all[2].Position) || !strings.Contains(text, "PRODUCER GROUP") {
 		t.Errorf("the list says %q", text)
 	}
-	if got := v.ok("txn", "resolve", all[1].Position, "--commit"); got != "committed "+all[1].Position+" of orders\n" {
+	if got := v.ok("txn", "resolve", all[1].Position, "--commit"); got != "committed "+all[1].Position+" of topic orders\n" {
 		t.Errorf("commit says %q", got)
 	}
-	if got := v.ok("txn", "resolve", all[0].Position, "--rollback"); got != "rolled back "+all[0].Position+" of orders\n" {
+	if got := v.ok("txn", "resolve", all[0].Position, "--rollback"); got != "rolled back "+all[0].Position+" of topic orders\n" {
 		t.Errorf("rollback says %q", got)
 	}
-	v.fails(1, "no transactional message waits", "txn", "resolve", all[0].Position, "--commit")
+	v.fails(1, "no pending transactional message", "txn", "resolve", all[0].Position, "--commit")
 	v.fails(2, "either --commit or --rollback", "txn", "resolve", all[2].Position)
 	v.fails(2, "either --commit or --rollback", "txn", "resolve", all[2].Position, "--commit", "--rollback")
 	if left := list(); len(left) != 1 || left[0].UniqKey != "third" {

@@ -46,7 +46,7 @@ func TestLagOfWhoNeverCommitted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, group := range []string{"billing", "shipping"} {
-		if text := ok("group", "describe", group); !strings.Contains(text, "where nothing is committed") {
+		if text := ok("group", "describe", group); !strings.Contains(text, "without a committed offset") {
 			t.Errorf("%s is described as\n%s", group, text)
 		}
 		if text := ok("group", "describe", group, "-o", "json"); strings.Count(text, `"committed": -1`) != 2 || !strings.Contains(text, `"lag": 3`) || !strings.Contains(text, `"lag": 2`) {
@@ -57,7 +57,7 @@ func TestLagOfWhoNeverCommitted(t *testing.T) {
 			t.Errorf("/metrics has no %s", row)
 		}
 	}
-	if text := ok("doctor"); !strings.Contains(text, "group billing: 5 records behind; it has 1 member and has committed nothing yet") {
+	if text := ok("doctor"); !strings.Contains(text, "group billing: 5 records behind, with 1 member and no committed offsets") {
 		t.Errorf("doctor says\n%s", text)
 	}
 	ok("topic", "purge", "orders") // after a purge, a consumer that starts at the end has no lag

@@ -19,7 +19,7 @@ func TestUsersWhoSign(t *testing.T) {
 	must.OK(t, os.WriteFile(password, []byte("pencil"), 0o600))
 	n := startNode(t, "--data-dir", filepath.Join(dir, "data"), "--listeners", freePorts, "--authenticationEnabled", "--rocketmq-password-key-file", key)
 	kafka, rocketmq := verbs{t, n.addresses["PLAINTEXT"]}, verbs{t, n.addresses["ROCKETMQ"]}
-	if got := kafka.ok("user", "add", "alice", "--rocketmq", "--password-file", password); got != "user alice has the password of "+password+"\n" {
+	if got := kafka.ok("user", "add", "alice", "--rocketmq", "--password-file", password); got != "set the password of user alice from "+password+"\n" {
 		t.Errorf("%q", got)
 	}
 	if got := fields(kafka.ok("user", "list"), "alice"); got != "alice SCRAM-SHA-256 SCRAM-SHA-512" {
@@ -29,20 +29,20 @@ func TestUsersWhoSign(t *testing.T) {
 	rocketmq.ok("delay", "list", "--login", "alice", "--login-password-file", password)
 	kafka.fails(2, "--iterations", "user", "add", "alice", "--rocketmq", "--iterations", "5000")
 	must.OK(t, os.WriteFile(password, []byte("pen"), 0o600))
-	rocketmq.fails(1, "does not fit", "delay", "list", "--login", "alice", "--login-password-file", password)
+	rocketmq.fails(1, "signature verification failed", "delay", "list", "--login", "alice", "--login-password-file", password)
 }
 
 func TestUsersComeAndGo(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
 	v := verbs{t, n.addresses["PLAINTEXT"]}
-	made := regexp.MustCompile(`^user alice has the password ([A-Z2-7]{26}), which is not shown again\n$`).FindStringSubmatch(v.ok("user", "add", "alice"))
+	made := regexp.MustCompile(`^user alice has the password ([A-Z2-7]{26}), which will not be shown again\n$`).FindStringSubmatch(v.ok("user", "add", "alice"))
 	if made == nil {
 		t.Fatal("no password is printed")
 	}
 	file := filepath.Join(t.TempDir(), "password")
 	must.OK(t, os.WriteFile(file, []byte("pencil\r\nmore\n"), 0o600))
-	if got := v.ok("user", "add", "bob", "--password-file", file, "--iterations", "8192"); got != "user bob has the password of "+file+"\n" {
+	if got := v.ok("user", "add", "bob", "--password-file", file, "--iterations", "8192"); got != "set the password of user bob from "+file+"\n" {
 		t.Errorf("%q", got)
 	}
 	if got := fields(v.ok("user", "list"), "alice"); got != "alice SCRAM-SHA-256 SCRAM-SHA-512" {
@@ -61,7 +61,7 @@ func TestUsersComeAndGo(t *testing.T) {
 	v.fails(1, `user "alicia" does not exist; did you mean "alice"?`, "user", "remove", "alicia")
 	v.fails(2, "must be from 4096 to 16384", "user", "add", "bob", "--iterations", "1")
 	must.OK(t, os.WriteFile(file, []byte("\n"), 0o600))
-	v.fails(2, "is no password", "user", "add", "bob", "--password-file", file)
+	v.fails(2, "invalid password", "user", "add", "bob", "--password-file", file)
 	v.fails(1, "--password-file", "user", "add", "bob", "--password-file", file+"2")
 
 	if code, stderr := n.stop(); code != 0 {

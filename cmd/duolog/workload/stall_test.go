@@ -26,7 +26,7 @@ func TestALoadThatStandsStillSaysWhy(t *testing.T) {
 		}
 		p.sent.Add(1)
 		<-ctx.Done()
-		if err := context.Cause(ctx); err.Error() != "the broker has taken no record for 30s: the disk is full" {
+		if err := context.Cause(ctx); err.Error() != "the broker has accepted no record for 30s: the disk is full" {
 			t.Errorf("the load ended with %v", err)
 		}
 		if waited := time.Since(began) - 10*patience; waited < patience-time.Second || waited > patience+2*time.Second {
