@@ -90,10 +90,10 @@ func TestImports(t *testing.T) {
 		{"broker/a.go", own + "test/system", "broker may not import test/system"},
 		{"cmd/duolog/a.go", own + "kafkacompat", "cmd/duolog may not import kafkacompat"},
 		// A name that merely starts with a component's name is not in that component.
-		{"brokers/a.go", "fmt", "brokers lies in no room of the import law"},
+		{"brokers/a.go", "fmt", "brokers belongs to no component"},
 		{"a.go", own + "broker", ""},
 		{"a.go", own + "rocketcore", ". may not import rocketcore"},
-		{"cmd/tool/a.go", "fmt", "cmd/tool lies in no room of the import law"},
+		{"cmd/tool/a.go", "fmt", "cmd/tool belongs to no component"},
 		// Dependencies have owners.
 		{"cmd/duolog/a.go", "github.com/spf13/viper", ""},
 		{"broker/a.go", "github.com/spf13/viper", "github.com/spf13/viper is for cmd/duolog only"},
@@ -120,7 +120,7 @@ func TestImports(t *testing.T) {
 		want := c.want
 		if want != "" {
 			line := 4
-			if strings.Contains(want, "lies in no room") {
+			if strings.Contains(want, "belongs to no component") {
 				line = 2
 			}
 			want = fmt.Sprintf("%s:%d: %s", c.file, line, want)
@@ -167,8 +167,8 @@ exclude example.com/a v1.0.0
 	want := `go.mod:5: github.com/IBM/sarama is for examples, test only, whose go.mod should name it
 go.mod:8: github.com/apache/rocketmq-client-go/v2 is for examples, test only, whose go.mod should name it
 go.mod:14: honnef.co/go/tools/cmd/staticcheck is for test only, whose go.mod should name it
-go.mod:17: replace: go install refuses a module with one
-go.mod:20: exclude: go install refuses a module with one
+go.mod:17: replace: go install rejects a module with this directive
+go.mod:20: exclude: go install rejects a module with this directive
 test/lab/a.go:4: test may not import examples/go/a`
 	if strings.Join(got, "\n") != want {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), want)
@@ -204,7 +204,7 @@ raftlog/a.go:14: path/filepath.Glob: files go through internal/vfs`
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	dotted := strings.Replace(importing("os"), "_", ".", 1)
-	want = "raftlog/a.go:4: os is imported without a name, so its file calls can't be told"
+	want = "raftlog/a.go:4: os is dot-imported, so its file calls cannot be checked"
 	if got := check(t, map[string]string{"raftlog/a.go": dotted}); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -234,12 +234,12 @@ func BenchmarkA(b *testing.B) { b.Skipf("") }
 
 func help(tb testing.TB, reader interface{ Skip(int) }) { reader.Skip(1); tb.SkipNow() }
 `
-	want := `raftlog/a_test.go:13: time.Sleep in a test: wait for what happens, or use internal/bubble
-raftlog/a_test.go:15: synctest.Test: use internal/bubble, which keeps the race detector alive
-raftlog/a_test.go:16: time.Sleep in a test: wait for what happens, or use internal/bubble
-raftlog/a_test.go:17: inner.Skip: a test runs or is deleted
-raftlog/a_test.go:20: b.Skipf: a test runs or is deleted
-raftlog/a_test.go:22: tb.SkipNow: a test runs or is deleted`
+	want := `raftlog/a_test.go:13: time.Sleep in a test: wait for an event, or use internal/bubble
+raftlog/a_test.go:15: synctest.Test: use internal/bubble, which avoids a race detector crash
+raftlog/a_test.go:16: time.Sleep in a test: wait for an event, or use internal/bubble
+raftlog/a_test.go:17: inner.Skip: tests must not be skipped
+raftlog/a_test.go:20: b.Skipf: tests must not be skipped
+raftlog/a_test.go:22: tb.SkipNow: tests must not be skipped`
 	if got := check(t, map[string]string{"raftlog/a_test.go": source}); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
@@ -264,9 +264,9 @@ func TestNamesAndComments(t *testing.T) {
 		{"tests alone without any", map[string]string{"test/sim/a_test.go": plain},
 			"test/sim/a_test.go:1: package sim has no package comment"},
 		{"a file", map[string]string{"kraft/string_utils.go": commented},
-			`kraft/string_utils.go:2: "string_utils" names nothing: what both sides need belongs to the noun that owns it`},
+			`kraft/string_utils.go:2: "string_utils" is a generic name: move shared code to the package that owns the concept`},
 		{"a directory", map[string]string{"internal/common/a.go": commented},
-			`internal/common/a.go:2: "common" names nothing: what both sides need belongs to the noun that owns it`},
+			`internal/common/a.go:2: "common" is a generic name: move shared code to the package that owns the concept`},
 		{"helpers of tests", map[string]string{"kraft/a.go": commented, "kraft/helpers_test.go": plain}, ""},
 		{"not looked at", map[string]string{"kraft/testdata/a.go": plain, ".hidden/a.go": plain, "vendor/a/a.go": plain,
 			"kraft/_old/a.go": plain}, ""},

@@ -42,14 +42,14 @@ func TestCredentialsThatCantBeUsed(t *testing.T) {
 	expired, key, err := ca.Issue("old", "127.0.0.1", time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	must.OK(t, err)
 	for want, change := range map[string]func(c *Credentials){
-		"that of node.pem on 2026-01-02T03:04:05Z": func(c *Credentials) { c.Chain.Text, c.Key.Text = expired, key },
-		"make no pair":                                  func(c *Credentials) { c.Key = other.Key },
-		"keytool -importkeystore":                       func(c *Credentials) { c.Chain.Text = "\xfe\xed\xfe\xed\x00\x00" },
-		"ca.p12 can't be read as a PKCS12 store":        func(c *Credentials) { c.Authorities = Text{"ca.p12", "\x30\x82\x10\x00", ""} },
-		"node.p12 can't be read as a PKCS12 store":      func(c *Credentials) { c.Chain = Text{"node.p12", "\x30\x82\x10\x00", ""} },
-		"has a passphrase; give it by ssl.key.password": func(c *Credentials) { c.Key.Text = strings.ReplaceAll(c.Key.Text, "PRIVATE", "ENCRYPTED PRIVATE") },
-		"there is no private key in node.pem":           func(c *Credentials) { c.Key.Text = c.Chain.Text },
-		"there is no certificate in ca.pem; it is read": func(c *Credentials) { c.Authorities.Text = "" },
+		"node.pem was valid until 2026-01-02T03:04:05Z": func(c *Credentials) { c.Chain.Text, c.Key.Text = expired, key },
+		"does not match":                           func(c *Credentials) { c.Key = other.Key },
+		"keytool -importkeystore":                  func(c *Credentials) { c.Chain.Text = "\xfe\xed\xfe\xed\x00\x00" },
+		"ca.p12 is neither a valid PKCS12 store":   func(c *Credentials) { c.Authorities = Text{"ca.p12", "\x30\x82\x10\x00", ""} },
+		"node.p12 is neither a valid PKCS12 store": func(c *Credentials) { c.Chain = Text{"node.p12", "\x30\x82\x10\x00", ""} },
+		"is encrypted; set ssl.key.password":       func(c *Credentials) { c.Key.Text = strings.ReplaceAll(c.Key.Text, "PRIVATE", "ENCRYPTED PRIVATE") },
+		"no PEM private key found in node.pem":     func(c *Credentials) { c.Key.Text = c.Chain.Text },
+		"no PEM certificate found in ca.pem":       func(c *Credentials) { c.Authorities.Text = "" },
 	} {
 		c := good
 		change(&c)
@@ -96,7 +96,7 @@ func TestStores(t *testing.T) {
 		for _, wrong := range []*Text{&c.Key, &c.Chain} {
 			wrong.Password = "guessed"
 		}
-		if _, err := open(c); err == nil || !strings.Contains(err.Error(), "does not open by the pass") || strings.Contains(err.Error(), "guessed") {
+		if _, err := open(c); err == nil || !strings.Contains(err.Error(), "wrong password") || strings.Contains(err.Error(), "guessed") {
 			t.Errorf("%s, by a wrong password: %v", name, err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestStaleCertificates(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if n := strings.Count(log.String(), "clients are shown a certificate that they refuse"); n != 1 {
+	if n := strings.Count(log.String(), "peers that verify it reject it"); n != 1 {
 		t.Errorf("the log says %d times that the certificate has ended:\n%s", n, log.String())
 	}
 	now = issued(t, ca, "new", 50*24*time.Hour)

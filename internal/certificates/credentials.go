@@ -149,7 +149,7 @@ func (t *Text) open(block *pem.Block) ([]byte, error) {
 	}
 	key, err := pkcs8.ParsePKCS8PrivateKey(block.Bytes, []byte(t.Password))
 	if err != nil {
-		return nil, fmt.Errorf("cannot decrypt the key in %s with the configured password: %w", t.Source, err)
+		return nil, fmt.Errorf("cannot decrypt the key in %s (wrong password?): %w", t.Source, err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err

@@ -11,7 +11,7 @@ const Interval = time.Second
 
 // Limit rate-limits one kind of message. The zero value is ready to use. It is safe for concurrent use.
 type Limit struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	last    time.Time  // start of the current interval
 	written int
 	skipped int

@@ -31,12 +31,12 @@ func TestCheck(t *testing.T) {
 	}
 	for _, c := range []struct{ name, file, text, want string }{
 		{"all is well", "", "", ""},
-		{"a file that is not there", "docs/monitoring.md", "a\n[x](gone.md)", "docs/monitoring.md:2: gone.md: there is no such file"},
-		{"a heading that is not there", "docs/zh-CN/monitoring.md", "[x](../monitoring.md#gone)", "docs/zh-CN/monitoring.md:1: ../monitoring.md#gone: there is no such heading"},
-		{"a page that nobody finds", "docs/lost.md", "text", "README.md does not lead to docs/lost.md"},
+		{"a file that is not there", "docs/monitoring.md", "a\n[x](gone.md)", "docs/monitoring.md:2: gone.md: no such file"},
+		{"a heading that is not there", "docs/zh-CN/monitoring.md", "[x](../monitoring.md#gone)", "docs/zh-CN/monitoring.md:1: ../monitoring.md#gone: no such heading"},
+		{"an unlinked page", "docs/lost.md", "text", "README.md does not link to docs/lost.md"},
 		{"a translation of nothing", "docs/zh-CN/lost.md", "text", "docs/zh-CN/lost.md has no original docs/lost.md"},
-		{"another command in Chinese", "README.zh-CN.md", chinese + "```sh\nmake rum\n```\n", "README.md and README.zh-CN.md differ in their code, from block 1 on"},
-		{"a comment that names no page", "broker/http.go", "// See docs/watching.md.", "broker/http.go: docs/watching.md: there is no such file"},
+		{"another command in Chinese", "README.zh-CN.md", chinese + "```sh\nmake rum\n```\n", "README.md and README.zh-CN.md have different code, starting at block 1"},
+		{"a comment that names no page", "broker/http.go", "// See docs/watching.md.", "broker/http.go: docs/watching.md: no such file"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			root := fstest.MapFS{}

@@ -42,7 +42,7 @@ type mirror struct {
 	of   *HistogramFamily
 	desc *prometheus.Desc
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	before reading    // baseline for quantiles; at least mirrorWindow old once set
 	latest reading    // the next baseline
 }

@@ -46,7 +46,7 @@ func TestKeptPasswords(t *testing.T) {
 }
 
 func TestBadKeys(t *testing.T) {
-	for text, want := range map[string]string{"": "no key", " \n\n": "no key", "short": "16 at least", strings.Repeat(first+"\n", 17): "more than 16"} {
+	for text, want := range map[string]string{"": "no key", " \n\n": "no key", "short": "at least 16", strings.Repeat(first+"\n", 17): "more than 16"} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}
