@@ -27,7 +27,7 @@ func TestAttributes(t *testing.T) {
 		{"+reserve.time", "72", "", "retention.ms"},
 		{"+lite.topic.expiration", "30", "", "lite topics are not supported"},
 		{"+retention.ms", "60000", "retention.ms=60000", ""},
-		{"message.type", "FIFO", "", "begins with + or -"},
+		{"message.type", "FIFO", "", "must begin with + or -"},
 	} {
 		ops, configs, err := attributeChanges(map[string]string{tc.change: tc.value})
 		sets := ""
