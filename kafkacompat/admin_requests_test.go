@@ -61,7 +61,7 @@ func TestCreatePartitions(t *testing.T) {
 	}
 	for _, count := range []int32{6, 5, 0, -1} {
 		got := grow(3, false, to("orders", count))[0]
-		if got.ErrorCode != invalidPartitions || !strings.Contains(*got.ErrorMessage, "number of partitions is 6") {
+		if got.ErrorCode != invalidPartitions || !strings.Contains(*got.ErrorMessage, "has 6 partitions") {
 			t.Errorf("to %d: %+v", count, got)
 		}
 	}

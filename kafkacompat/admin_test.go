@@ -300,7 +300,7 @@ func TestFindCoordinator(t *testing.T) {
 	// Until all nodes support transactions, transactional ids are rejected. librdkafka sends version 2 and treats only
 	// authorization errors as fatal.
 	d.node.image.Store(newOldTestNode(t, d.Port(), 3).Image())
-	const why = `transactions are served when all nodes of the cluster know them, and this one has older nodes: transactional id "tx"`
+	const why = `transactions require all nodes to be upgraded: transactional id "tx"`
 	for version := int16(1); version <= 6; version++ {
 		send(t, c, req, version)
 		resp := receive(t, c, version, kmsg.NewPtrFindCoordinatorResponse())

@@ -392,7 +392,7 @@ func TestTooManyPartitions(t *testing.T) {
 	if answers(t, c, req) {
 		t.Error("it was answered")
 	}
-	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "at most 100000 are taken") })
+	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "the limit is 100000") })
 }
 
 // TestFranzAdminDescribesCluster: franz-go's admin client queries leaders, replicas, features and producers.

@@ -21,5 +21,5 @@ func (c *complaints) about(conn *kafka.Conn, what string, args ...any) {
 	if !ok {
 		return
 	}
-	c.log.Warn(what, append(args, "client", conn.RemoteAddr(), "connection", conn.String(), "more_since_last_line", skipped)...)
+	c.log.Warn(what, append(args, "client", conn.RemoteAddr(), "client_info", conn.String(), "suppressed", skipped)...)
 }

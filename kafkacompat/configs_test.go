@@ -188,7 +188,7 @@ func TestDescribeConfigsOfWhat(t *testing.T) {
 	d.node.create("orders", 1)
 	c := d.dial(t)
 	for name, tc := range map[string]struct {
-		asked kmsg.DescribeConfigsRequestResource
+		input kmsg.DescribeConfigsRequestResource
 		code  int16
 		says  string
 		count int
@@ -197,16 +197,16 @@ func TestDescribeConfigsOfWhat(t *testing.T) {
 		"no such key":      {resource(ofTopic, "orders", "retention.mss"), 0, "", 0},
 		"no keys":          {kmsg.DescribeConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", ConfigNames: []string{}}, 0, "", len(controller.TopicConfigs())},
 		"no such topic":    {resource(ofTopic, "orderz"), unknownTopicOrPartition, `did you mean "orders"?`, 0},
-		"another node":     {resource(ofBroker, "2"), invalidRequest, "ask node 2", 0},
-		"no node":          {resource(ofBroker, "one"), invalidRequest, "no node id", 0},
+		"another node":     {resource(ofBroker, "2"), invalidRequest, "send the request to node 2", 0},
+		"no node":          {resource(ofBroker, "one"), invalidRequest, "invalid node id", 0},
 		"loggers":          {resource(kmsg.ConfigResourceTypeBrokerLogger, "1"), invalidRequest, "log.level", 0},
-		"client metrics":   {resource(kmsg.ConfigResourceTypeClientMetrics, "x"), invalidRequest, "not collected", 0},
-		"unknown kind":     {resource(77, "x"), invalidRequest, "kind 77", 0},
+		"client metrics":   {resource(kmsg.ConfigResourceTypeClientMetrics, "x"), invalidRequest, "not supported", 0},
+		"unknown kind":     {resource(77, "x"), invalidRequest, "type 77", 0},
 		"a group":          {resource(ofGroup, "billing"), 0, "", len(controller.GroupConfigs())},
 		"a group, no name": {resource(ofGroup, ""), invalidRequest, "empty", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := describeResources(t, c, 4, tc.asked)[0]
+			got := describeResources(t, c, 4, tc.input)[0]
 			if got.ErrorCode != tc.code || len(got.Configs) != tc.count {
 				t.Errorf("error %d %v, %d configs", got.ErrorCode, got.ErrorMessage, len(got.Configs))
 			}
@@ -271,7 +271,7 @@ func TestLargeDescriptions(t *testing.T) {
 	if answers(t, d.dial(t), many(500)) {
 		t.Error("an answer that can't fit was given")
 	}
-	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "ask for some at a time") })
+	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "request fewer at a time") })
 }
 
 // TestPlainTopicsShareTheirConfigs: tools can request the configs of any number of topics at once.
@@ -342,22 +342,22 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		return ask(t, c, req, version, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources
 	}
 	for name, tc := range map[string]struct {
-		asked kmsg.IncrementalAlterConfigsRequestResource
+		input kmsg.IncrementalAlterConfigsRequestResource
 		code  int16
 		says  string
 	}{
 		"unknown config":     {change(ofTopic, "orders", "retention.mss=5"), invalidConfig, `nearest "retention.ms"`},
-		"config of the past": {change(ofTopic, "orders", "message.format.version=2.0"), invalidConfig, "Kafka 4 has removed it"},
-		"bad value":          {change(ofTopic, "orders", "retention.ms=soon"), invalidConfig, "whole number"},
+		"config of the past": {change(ofTopic, "orders", "message.format.version=2.0"), invalidConfig, "removed in Kafka 4"},
+		"bad value":          {change(ofTopic, "orders", "retention.ms=soon"), invalidConfig, "must be an integer"},
 		"above the node's":   {change(ofTopic, "orders", "max.message.bytes=2000000"), invalidConfig, "at most 1048576 bytes"},
-		"no list":            {change(ofTopic, "orders", "retention.ms+=5"), invalidConfig, "no list"},
-		"set to nothing":     {kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms"}}}, invalidRequest, "no value"},
+		"no list":            {change(ofTopic, "orders", "retention.ms+=5"), invalidConfig, "not a list"},
+		"set to nothing":     {kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms"}}}, invalidRequest, "cannot be set to null"},
 		"twice":              {change(ofTopic, "orders", "retention.ms=5", "retention.ms!"), invalidRequest, "twice"},
-		"no such operation":  {kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Op: 9, Value: ptr("5")}}}, invalidRequest, "no operation 9"},
+		"no such operation":  {kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Op: 9, Value: ptr("5")}}}, invalidRequest, "unknown operation 9"},
 		"no such topic":      {change(ofTopic, "nowhere", "retention.ms=5"), unknownTopicOrPartition, "does not exist"},
 		"a node's setting":   {change(ofBroker, "1", "log.retention.ms=5"), 0, ""},
 		"all nodes' setting": {change(ofBroker, "", "log.retention.ms=5"), 0, ""},
-		"another node's":     {change(ofBroker, "2", "log.retention.ms=5"), invalidRequest, "ask node 2"},
+		"another node's":     {change(ofBroker, "2", "log.retention.ms=5"), invalidRequest, "send the request to node 2"},
 		"a bad one":          {change(ofBroker, "1", "log.retention.ms=bad"), invalidConfig, "is bad"},
 		"nothing of a node":  {change(ofBroker, "1"), 0, ""},
 		"end of throttling":  {change(ofBroker, "1", "replica.alter.log.dirs.io.max.bytes.per.second!"), 0, ""},
@@ -370,8 +370,8 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for version := int16(0); version <= 1; version++ {
-				got := alter(true, version, tc.asked)[0]
-				if got.ErrorCode != tc.code || got.ResourceName != tc.asked.ResourceName {
+				got := alter(true, version, tc.input)[0]
+				if got.ErrorCode != tc.code || got.ResourceName != tc.input.ResourceName {
 					t.Errorf("error %d %v", got.ErrorCode, got.ErrorMessage)
 				}
 				if tc.code != 0 && (got.ErrorMessage == nil || !strings.Contains(*got.ErrorMessage, tc.says)) {

@@ -272,7 +272,7 @@ func TestOldNodesKnowNoConsumerGroups(t *testing.T) {
 	}
 	n.node.image.Store(img)
 	r := beat(t, n.dial(), consumerHeartbeat("a", 0, nil))
-	const why = "not all nodes of the cluster know groups of the consumer protocol (KIP-848) yet: upgrade them, or set group.protocol=classic in the client"
+	const why = "not all nodes support the consumer group protocol (KIP-848) yet; upgrade them, or set group.protocol=classic in the client"
 	if r.ErrorCode != unsupportedVersion || deref(r.ErrorMessage) != why {
 		t.Errorf("%+v: %s", r, deref(r.ErrorMessage))
 	}

@@ -93,7 +93,7 @@ func TestOwnHeadersAreData(t *testing.T) {
 			}
 		}
 	}
-	if lines := strings.Count(d.log.String(), "no delay level"); lines != 1 || !strings.Contains(d.log.String(), "topic=flights") {
+	if lines := strings.Count(d.log.String(), "not a delay level"); lines != 1 || !strings.Contains(d.log.String(), "topic=flights") {
 		t.Errorf("%d lines of the log tell of it: %s", lines, d.log.String())
 	}
 	delayed := &kgo.Record{Topic: "flights", Headers: []kgo.RecordHeader{{Key: "DELAY", Value: []byte("3")}}}

@@ -14,7 +14,7 @@ import (
 // With SASL, ACLs and quotas unconfigured, their requests get the same responses as from Apache Kafka, in every
 // version.
 func TestWhatIsNotSetUpIsRefused(t *testing.T) {
-	const noPermission = "permissions are off (authorizer.class.name): whoever may connect may do everything"
+	const noPermission = "authorization is disabled; set authorizer.class.name to use ACLs"
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	served := ranges(t, Options{})
@@ -60,7 +60,7 @@ func TestWhatIsNotSetUpIsRefused(t *testing.T) {
 		"a login": {&kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}, illegalSASLState, "", func(r kmsg.Response) (Code, *string) {
 			return r.(*kmsg.SASLHandshakeResponse).ErrorCode, nil
 		}},
-		"a login without a handshake": {kmsg.NewPtrSASLAuthenticateRequest(), illegalSASLState, "there are no logins here: set the client to the security protocol PLAINTEXT", func(r kmsg.Response) (Code, *string) {
+		"a login without a handshake": {kmsg.NewPtrSASLAuthenticateRequest(), illegalSASLState, "SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT", func(r kmsg.Response) (Code, *string) {
 			return r.(*kmsg.SASLAuthenticateResponse).ErrorCode, r.(*kmsg.SASLAuthenticateResponse).ErrorMessage
 		}},
 		"a token": {kmsg.NewPtrCreateDelegationTokenRequest(), tokenRequestNotAllowed, "", func(r kmsg.Response) (Code, *string) {

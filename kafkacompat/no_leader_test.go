@@ -101,7 +101,7 @@ func TestProduceWithoutAMajority(t *testing.T) {
 			t.Errorf("with acks=%d: %+v", acks, got)
 		}
 	}
-	if strings.Contains(d.log.String(), "records were not stored") {
+	if strings.Contains(d.log.String(), "produce failed") {
 		t.Errorf("each request is logged:\n%s", d.log)
 	}
 }

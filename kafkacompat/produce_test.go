@@ -106,9 +106,9 @@ func TestProduceRefusals(t *testing.T) {
 		says      string
 	}{
 		"unknown topic":     {9, unknown, 0, -1, fine, unknownTopicOrPartition, `topic "ordrs" does not exist; did you mean "orders"?`},
-		"unknown id":        {13, unknown, 0, -1, fine, unknownTopicID, "no topic has the id"},
-		"unknown partition": {9, orders, 1, -1, fine, unknownTopicOrPartition, "there is no number 1"},
-		"negative":          {9, orders, -1, -1, fine, unknownTopicOrPartition, "there is no number -1"},
+		"unknown id":        {13, unknown, 0, -1, fine, unknownTopicID, "unknown topic id"},
+		"unknown partition": {9, orders, 1, -1, fine, unknownTopicOrPartition, "partition 1 does not exist"},
+		"negative":          {9, orders, -1, -1, fine, unknownTopicOrPartition, "partition -1 does not exist"},
 		"acks":              {9, orders, 0, 2, fine, invalidRequiredAcks, "acks is 2"},
 		"too large":         {9, orders, 0, -1, big, messageTooLarge, `message is 5,120,233 bytes, limit for "orders" is 4,194,304 (max.message.bytes)`},
 		"garbage":           {9, orders, 0, -1, []byte("not a batch at all, but long enough to look at, or so one thinks"), invalidRecord, ""},
@@ -291,18 +291,18 @@ func TestRefusedProducersAreNamed(t *testing.T) {
 	for range 5 {
 		refused()
 	}
-	if log := d.log.String(); strings.Count(log, "records were not stored") != 1 || !strings.Contains(log, "sarama") ||
+	if log := d.log.String(); strings.Count(log, "produce failed") != 1 || !strings.Contains(log, "sarama") ||
 		!strings.Contains(log, c.LocalAddr().String()) || !strings.Contains(log, "orders") {
 		t.Errorf("%s", log)
 	}
 	wait()
 	refused()
-	if log := d.log.String(); !strings.Contains(log, "more_since_last_line=4") {
+	if log := d.log.String(); !strings.Contains(log, "suppressed=4") {
 		t.Errorf("%s", log)
 	}
 	wait()
 	produceOne(t, c, 9, orders, 7, -1, aBatchNow(message.BuildOptions{}, "x"))
-	if n := strings.Count(d.log.String(), "records were not stored"); n != 2 {
+	if n := strings.Count(d.log.String(), "produce failed"); n != 2 {
 		t.Errorf("%d lines; an unknown partition is nobody's fault", n)
 	}
 	bad := kmsg.NewPtrApiVersionsRequest()

@@ -493,7 +493,7 @@ func TestMetadataWithoutNodesCloses(t *testing.T) {
 		t.Errorf("answered % x, %v", rest, err)
 	}
 	bubble.Eventually(t, func() bool {
-		return strings.Contains(d.log.String(), "not registered with an address of this listener yet")
+		return strings.Contains(d.log.String(), "has not registered an address for this listener yet")
 	})
 }
 
@@ -562,7 +562,7 @@ func refused(t *testing.T, d *door, frame []byte) string {
 	var line string
 	bubble.Eventually(t, func() bool {
 		for text := range strings.Lines(d.log.String()) {
-			if strings.Contains(text, "connection cut") && strings.Contains(text, "client="+c.LocalAddr().String()) {
+			if strings.Contains(text, "connection closed on error") && strings.Contains(text, "client="+c.LocalAddr().String()) {
 				line = text
 			}
 		}
@@ -606,9 +606,9 @@ func TestUnservedRequestsClose(t *testing.T) {
 			continue // every version is served
 		}
 		request.SetVersion(version)
-		want := fmt.Sprintf("request is not served: key %d (%s)", key, kmsg.NameForKey(key))
+		want := fmt.Sprintf("unsupported request: key %d (%s)", key, kmsg.NameForKey(key))
 		if ok {
-			want = fmt.Sprintf("request is not served: %s version %d, we serve", kmsg.NameForKey(key), version)
+			want = fmt.Sprintf("unsupported request: %s version %d, supported versions are", kmsg.NameForKey(key), version)
 		}
 		if line := refused(t, d, formatter.AppendRequest(nil, request, 7)); !strings.Contains(line, want) {
 			t.Errorf("the log line lacks %q: %s", want, line)
@@ -629,11 +629,11 @@ func TestGarbageIsNamedInTheLog(t *testing.T) {
 		frame []byte
 		says  string
 	}{
-		"unknown key":      {framed("\x03\xe8\x00\x00\x00\x00\x00\x01\xff\xff"), "request is not served: key 1000"},
-		"negative key":     {framed("\xff\xff\x00\x00\x00\x00\x00\x01\xff\xff"), "request is not served: key -1"},
-		"negative version": {framed("\x00\x03\xff\xff\x00\x00\x00\x01\xff\xff"), "Metadata version -1, we serve"},
-		"cut in the body":  {framed("\x00\x03\x00\x01\x00\x00\x00\x01\xff\xff\x00\x00\x00\x09"), "request cannot be decoded: Metadata version 1"},
-		"cut in the head":  {framed("\x00\x03\x00\x01\x00"), "request cannot be decoded: header of 5 bytes"},
+		"unknown key":      {framed("\x03\xe8\x00\x00\x00\x00\x00\x01\xff\xff"), "unsupported request: key 1000"},
+		"negative key":     {framed("\xff\xff\x00\x00\x00\x00\x00\x01\xff\xff"), "unsupported request: key -1"},
+		"negative version": {framed("\x00\x03\xff\xff\x00\x00\x00\x01\xff\xff"), "Metadata version -1, supported versions are"},
+		"cut in the body":  {framed("\x00\x03\x00\x01\x00\x00\x00\x01\xff\xff\x00\x00\x00\x09"), "malformed request: Metadata version 1"},
+		"cut in the head":  {framed("\x00\x03\x00\x01\x00"), "malformed request: header of 5 bytes"},
 		"2 GiB":            {[]byte("\x7f\xff\xff\xff"), ""},
 		"negative length":  {[]byte("\xff\xff\xff\xff"), ""},
 	} {
@@ -649,6 +649,8 @@ func TestGarbageIsNamedInTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _ = io.ReadAll(c)
-		bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "these bytes look like TLS on a Kafka listener") })
+		bubble.Eventually(t, func() bool {
+			return strings.Contains(d.log.String(), "received what looks like TLS on a Kafka listener")
+		})
 	})
 }

@@ -159,7 +159,7 @@ func TestProduceAsksTheCoordinator(t *testing.T) {
 	c := &coordinated{}
 	x := transactOn(t, d, c)
 	for _, tc := range []struct {
-		answer  Code
+		result  Code
 		version int16
 		want    Code
 	}{
@@ -167,9 +167,9 @@ func TestProduceAsksTheCoordinator(t *testing.T) {
 		{concurrentTransactions, 11, notEnoughReplicas}, {concurrentTransactions, 12, concurrentTransactions}, {notCoordinator, 12, notEnoughReplicas},
 		{coordinatorLoading, 9, notEnoughReplicas}, {invalidTxnState, 9, invalidTxnState}, {invalidProducerIDMapping, 9, invalidProducerIDMapping},
 	} {
-		c.answer = faultf(tc.answer, "as the coordinator says")
+		c.answer = faultf(tc.result, "as the coordinator says")
 		if got := x.send(tc.version, 7, "x"); got.ErrorCode != tc.want || got.ErrorMessage == nil {
-			t.Errorf("%d in version %d: %d, want %d", tc.answer, tc.version, got.ErrorCode, tc.want)
+			t.Errorf("%d in version %d: %d, want %d", tc.result, tc.version, got.ErrorCode, tc.want)
 		}
 	}
 	c.answer = nil

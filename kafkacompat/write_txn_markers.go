@@ -36,7 +36,7 @@ func (f *Front) writeTxnMarkers(r *kafka.Request) kafka.Reply {
 		for i := range req.Markers {
 			began := time.Now()
 			f.writeMarker(ctx, &req.Markers[i], &resp.Markers[i])
-			f.log.Info("transaction marker written on client request", "client", r.Conn.RemoteAddr(), "connection", r.Conn.String(), "producer", req.Markers[i].ProducerID,
+			f.log.Info("transaction marker written on client request", "client", r.Conn.RemoteAddr(), "client_info", r.Conn.String(), "producer", req.Markers[i].ProducerID,
 				"epoch", req.Markers[i].ProducerEpoch, "commit", req.Markers[i].Committed, "took", time.Since(began))
 		}
 		return resp, nil

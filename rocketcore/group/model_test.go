@@ -26,7 +26,7 @@ type history struct {
 	where string                             // for error messages
 	disk  []byte                             // the group's record
 	open  map[Call]bool                      // calls without a reply
-	got   struct{ answers, writes []string } // the machine's output since the last comparison
+	got   struct{ replies, writes []string } // the machine's output since the last comparison
 }
 
 var modelSeeds = flag.Int("model.seeds", 8, "random histories that TestModel runs")
@@ -229,7 +229,7 @@ func (h *history) effects(e Effects) {
 			h.t.Errorf("%s: call %d is answered twice: %+v", h.where, r.Call, r.Body)
 		}
 		delete(h.open, r.Call)
-		h.got.answers = append(h.got.answers, fmt.Sprintf("%d: %s", r.Call, h.text(r.Body)))
+		h.got.replies = append(h.got.replies, fmt.Sprintf("%d: %s", r.Call, h.text(r.Body)))
 	}
 }
 
@@ -282,11 +282,11 @@ func (h *history) same(got, want string) {
 // compare compares the replies, the writes and the group state.
 func (h *history) compare() {
 	h.t.Helper()
-	slices.Sort(h.got.answers)
+	slices.Sort(h.got.replies)
 	slices.Sort(h.model.answers)
-	h.same(strings.Join(h.got.answers, "\n"), strings.Join(h.model.answers, "\n"))
+	h.same(strings.Join(h.got.replies, "\n"), strings.Join(h.model.answers, "\n"))
 	h.same(strings.Join(h.got.writes, "\n"), strings.Join(h.model.writes, "\n"))
-	h.got.answers, h.got.writes, h.model.answers, h.model.writes = nil, nil, nil, nil
+	h.got.replies, h.got.writes, h.model.answers, h.model.writes = nil, nil, nil, nil
 	if err := checkMachine(h.m); err != nil {
 		h.t.Errorf("%s: %v", h.where, err)
 	}

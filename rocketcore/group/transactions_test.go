@@ -214,7 +214,7 @@ func TestPendingThatCantBeStored(t *testing.T) {
 			t.Errorf("a disk that fails: %v", err)
 		}
 		time.Sleep(2 * time.Second)
-		mustHave(t, h, "loaded anew", nil, nil)
+		mustHave(t, h, "after reload", nil, nil)
 		if err := inTransaction(t, h, 7, 1, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -241,7 +241,7 @@ func TestCommitInTransactionByMembers(t *testing.T) {
 	id := d.Members[0].ID
 	for _, c := range []struct {
 		name  string
-		who   Commit
+		from  Commit
 		in, w error // in a transaction and without one
 	}{
 		{"a member", Commit{Group: "g", Member: id, Generation: 1}, nil, ErrRebalanceInProgress},
@@ -252,11 +252,11 @@ func TestCommitInTransactionByMembers(t *testing.T) {
 		{"a group that does not exist", Commit{Group: "none", Member: id, Generation: 1}, ErrIllegalGeneration, ErrIllegalGeneration},
 		{"a group that does not exist, without members", Commit{Group: "none", Generation: -1}, nil, nil},
 	} {
-		if err := m.Commit(at, &c.who); !errors.Is(err, c.w) {
+		if err := m.Commit(at, &c.from); !errors.Is(err, c.w) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.w)
 		}
-		c.who.Transaction = &Transaction{}
-		if err := m.Commit(at, &c.who); !errors.Is(err, c.in) {
+		c.from.Transaction = &Transaction{}
+		if err := m.Commit(at, &c.from); !errors.Is(err, c.in) {
 			t.Errorf("%s, in a transaction: %v, want %v", c.name, err, c.in)
 		}
 	}

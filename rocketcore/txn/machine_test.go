@@ -174,7 +174,7 @@ func TestMembers(t *testing.T) {
 	p := Producer{7, 5}
 	for name, tc := range map[string]struct {
 		state State
-		who   Producer
+		from  Producer
 		err   error
 	}{
 		"begins":            {Empty, p, nil},
@@ -188,17 +188,17 @@ func TestMembers(t *testing.T) {
 	} {
 		m := at(t, tc.state, 5, nil)
 		more := []Member{some[0], {Group: "g"}}
-		if _, _, err := m.Verify("tx", tc.who, more); !errors.Is(err, tc.err) {
+		if _, _, err := m.Verify("tx", tc.from, more); !errors.Is(err, tc.err) {
 			t.Errorf("%s: verified: %v, want %v", name, err, tc.err)
 		}
-		e, err := m.Add(now, "tx", tc.who, more)
+		e, err := m.Add(now, "tx", tc.from, more)
 		if !errors.Is(err, tc.err) || (len(e.Writes) == 1) != (tc.err == nil) {
 			t.Errorf("%s: %+v, %v, want %v", name, e, err, tc.err)
 		}
 		if tc.err != nil {
 			continue
 		}
-		if e, err := m.Add(now, "tx", tc.who, more[1:]); err != nil || len(e.Writes) > 0 || e.After == 0 {
+		if e, err := m.Add(now, "tx", tc.from, more[1:]); err != nil || len(e.Writes) > 0 || e.After == 0 {
 			t.Errorf("%s, once more: %+v, %v", name, e, err)
 		}
 		if has, _, err := m.Verify("tx", p, append(more, Member{Group: "other"})); err != nil || !slices.Equal(has, []bool{true, true, false}) {
