@@ -68,7 +68,7 @@ func TestANodeThatItsClusterMisses(t *testing.T) {
 	}
 	must.OK(t, first.Close())
 	all[0].FS = vfs.NewMemory()
-	awaitSentence(t, all[0], "node 2 of cluster "+second.ClusterID()+" looks for node 1 here")
+	awaitSentence(t, all[0], "node 2 of cluster "+second.ClusterID()+" expects node 1 at this address")
 }
 
 // Nodes that formed separate clusters before they were configured with each other's addresses keep running and log a
@@ -88,7 +88,7 @@ func TestClustersThatShouldBeOne(t *testing.T) {
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for ctx := patience(t); !strings.Contains(text.String(), "names a node of another cluster"); <-tick.C {
+	for ctx := patience(t); !strings.Contains(text.String(), "lists a node of another cluster"); <-tick.C {
 		if ctx.Err() != nil {
 			t.Fatal(text)
 		}
@@ -137,12 +137,12 @@ func TestWhyAddressesFoundNoCluster(t *testing.T) {
 		change(&o)
 		awaitSentence(t, o, sentence)
 	}
-	waits("a new cluster waits for all its voters", func(*Options) {})
-	waits(other+" does not answer", func(*Options) {})
+	waits("waiting for all voters to bootstrap a new cluster", func(*Options) {})
+	waits(other+" does not respond", func(*Options) {})
 	_, port, err := net.SplitHostPort(own.Address)
 	must.OK(t, err)
-	waits("lead to the same node, 1: name each node once", func(o *Options) { o.Bootstrap = []string{own.Address, "localhost:" + port} })
-	waits("a broker does not vote: name controllers alone", func(o *Options) { o.Role, o.Bootstrap = image.BrokerRole, []string{own.Address} })
+	waits("both resolve to node 1: list each node once", func(o *Options) { o.Bootstrap = []string{own.Address, "localhost:" + port} })
+	waits("cannot vote: list only controllers", func(o *Options) { o.Role, o.Bootstrap = image.BrokerRole, []string{own.Address} })
 	fails := func(sentence string, change func(o *Options)) {
 		t.Helper()
 		o := all[0]
@@ -155,12 +155,12 @@ func TestWhyAddressesFoundNoCluster(t *testing.T) {
 			t.Errorf("%v, want %q", err, sentence)
 		}
 	}
-	fails("which controller.quorum.voters does not", func(o *Options) { o.Voters, o.Bootstrap = []Voter{own}, []string{other} })
-	fails("no listener speaks CONTROLLER", func(o *Options) { o.Voters, o.Listeners = nil, o.Listeners[:4] })
+	fails("but controller.quorum.voters does not", func(o *Options) { o.Voters, o.Bootstrap = []Voter{own}, []string{other} })
+	fails("listeners has no CONTROLLER listener", func(o *Options) { o.Voters, o.Listeners = nil, o.Listeners[:4] })
 	twin := all[1]
 	twin.NodeID, twin.Voters, twin.Bootstrap = 1, nil, []string{other}
 	open(t, twin)
-	fails("the node at "+other+" is node 1, too", func(o *Options) { o.Voters = nil })
+	fails("the node at "+other+" is also node 1", func(o *Options) { o.Voters = nil })
 }
 
 // If both lists agree, the voter ids apply and a single node starts immediately.

@@ -167,7 +167,7 @@ func TestAFailedDiskEndsTheNode(t *testing.T) {
 	case <-patience(t).Done():
 		t.Fatal("the node does not say that it failed")
 	}
-	if err := b.Err(); !errors.Is(err, broken) || !strings.Contains(err.Error(), "has stopped") {
+	if err := b.Err(); !errors.Is(err, broken) || !strings.Contains(err.Error(), " stopped: ") {
 		t.Errorf("it failed with %v", err)
 	}
 	_ = b.Close() // reports the disk failure again

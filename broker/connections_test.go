@@ -16,7 +16,7 @@ func TestAddressesWithTheirOwnLimit(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, %v", got, err)
 	}
-	for list, says := range map[string]string{"10.0.0.1": "address:number", ":5": "address:number", "10.0.0.1:-1": "address:number", "host:5": "not looked up"} {
+	for list, says := range map[string]string{"10.0.0.1": "address:number", ":5": "address:number", "10.0.0.1:-1": "address:number", "host:5": "not resolved"} {
 		if _, err := connectionsOf(list); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", list, err)
 		}

@@ -82,7 +82,7 @@ func newDiskWatch(ctx context.Context, o Options, now func() *Options, m *metric
 	return d
 }
 
-// room is the disk's size and free space; both are 0 if they are unknown.
+// space returns the disk's size and free space; both are 0 if they are unknown.
 func (d *diskWatch) room() rocketcompat.DiskSpace {
 	if s := d.monitor.State(); s.Total > 0 {
 		return rocketcompat.DiskSpace{Free: s.Free, Total: s.Total}

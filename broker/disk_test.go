@@ -50,27 +50,27 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 	steps := []struct {
 		free    uint64
 		err     error
-		refuses bool
+		rejects bool
 		says    string
 	}{
 		{free: 50},
 		{free: 10, says: "nearly full"},
 		{free: 9},
-		{free: 5, refuses: true, says: "writes are refused"},
-		{free: 4, refuses: true},
-		{err: errors.New("no answer"), refuses: true, says: "usage is unknown"},
-		{err: errors.New("no answer"), refuses: true},
-		{free: 0, refuses: true, says: "including tombstones"},
-		{free: 4, refuses: true},
-		{free: 6, says: "taken again"},
+		{free: 5, rejects: true, says: "rejecting writes"},
+		{free: 4, rejects: true},
+		{err: errors.New("no answer"), rejects: true, says: "cannot read disk usage"},
+		{err: errors.New("no answer"), rejects: true},
+		{free: 0, rejects: true, says: "including tombstones"},
+		{free: 4, rejects: true},
+		{free: 6, says: "accepting writes again"},
 		{free: 50},
 	}
 	for i, step := range steps {
 		text.Reset()
 		fs.set(step.free, step.err)
 		d.look()
-		if got := d.full(); (got != nil) != step.refuses || got != nil && !errors.Is(got, rocketcore.ErrDiskFull) {
-			t.Errorf("step %d: refused with %v, wanted to be refused: %v", i, got, step.refuses)
+		if got := d.full(); (got != nil) != step.rejects || got != nil && !errors.Is(got, rocketcore.ErrDiskFull) {
+			t.Errorf("step %d: refused with %v, wanted to be refused: %v", i, got, step.rejects)
 		}
 		if got := text.String(); (step.says == "") != (got == "") || !strings.Contains(got, step.says) {
 			t.Errorf("step %d: the log says %q, want %q", i, got, step.says)

@@ -85,7 +85,7 @@ func TestGRPCOnTheHTTPListener(t *testing.T) {
 	protocols.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: protocols}
 	defer transport.CloseIdleConnections()
-	for kind, want := range map[string]string{"application/grpc": "gRPC clients are served at port", "": ""} {
+	for kind, want := range map[string]string{"application/grpc": "gRPC clients must use port", "": ""} {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address+"/healthz", nil)
 		must.OK(t, err)
 		request.Header.Set("Content-Type", kind)

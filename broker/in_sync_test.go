@@ -85,7 +85,7 @@ func TestAReplicaThatIsCopied(t *testing.T) {
 		return true
 	}
 	code, text := readiness(nodes[2])
-	if inSync(nodes[0]) || inSync(nodes[2]) || code == 200 || !strings.Contains(text, "this node has yet to copy what it lacks of ") {
+	if inSync(nodes[0]) || inSync(nodes[2]) || code == 200 || !strings.Contains(text, "this node is still catching up on ") {
 		t.Errorf("while replicas are copied: in sync as node 1 says: %v, as node 3 says: %v; /readyz says %d %s", inSync(nodes[0]), inSync(nodes[2]), code, text)
 	}
 	if code, text := readiness(nodes[0]); code != 200 {

@@ -131,11 +131,11 @@ func TestWrongListeners(t *testing.T) {
 		{"PLAINTEXT://127.0.0.1 # mine:9092", "", "", "host"},
 		{"PLAINTXT://:9092", "", "", "nearest PLAINTEXT"},
 		{"INSIDE://:9092", "", "", "listener.security.protocol.map"},
-		{"INSIDE://:9092", "", "INSIDE:SASL", "not served"},
+		{"INSIDE://:9092", "", "INSIDE:SASL", "not supported"},
 		{"INSIDE://:9092", "", "INSIDE", "NAME:PROTOCOL"},
 		{"PLAINTEXT://:1,PLAINTEXT://:2", "", "", "twice"},
-		{"PLAINTEXT://:1", "OTHER://a:2", "", "no listener OTHER"},
-		{"PLAINTEXT://:1", "PLAINTEXT://0.0.0.0:2", "", "no host"},
+		{"PLAINTEXT://:1", "OTHER://a:2", "", "unknown listener OTHER"},
+		{"PLAINTEXT://:1", "PLAINTEXT://0.0.0.0:2", "", "wildcard address"},
 		{"PLAINTEXT://:1", "PLAINTEXT", "", "NAME://host:port"},
 	}
 	for _, test := range tests {

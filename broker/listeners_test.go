@@ -63,8 +63,8 @@ func TestOptionsThatMakeNoSense(t *testing.T) {
 		{func(o *Options) { o.MaxMessageBytes = 200 << 20 }, "message.max.bytes"},
 		{func(o *Options) { o.DiskWatermark = 101 }, "log.disk.high.watermark"},
 		{func(o *Options) { o.Listeners[1].Name = o.Listeners[0].Name }, "twice"},
-		{func(o *Options) { o.Listeners[0].Protocol = "SSL" }, `"SSL" is not served`},
-		{func(o *Options) { o.Listeners = o.Listeners[4:] }, "no client could connect"},
+		{func(o *Options) { o.Listeners[0].Protocol = "SSL" }, `"SSL" is not supported`},
+		{func(o *Options) { o.Listeners = o.Listeners[4:] }, "at least one Kafka or RocketMQ listener"},
 	}
 	if err := (Options{}).withDefaults().validate(); err != nil {
 		t.Errorf("the defaults: %v", err)

@@ -136,7 +136,7 @@ func TestLargerMessagesWhileANodeRuns(t *testing.T) {
 	if err := admin.client.ProduceSync(patience(t), large).FirstErr(); err != nil {
 		t.Errorf("after: %v", err)
 	}
-	if err := admin.set([]string{"message.max.bytes=40000000"}, 1); !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(err.Error(), "made room for") {
+	if err := admin.set([]string{"message.max.bytes=40000000"}, 1); !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(err.Error(), "sized its buffers") {
 		t.Errorf("too large for this node: %v", err)
 	}
 }
@@ -251,14 +251,14 @@ func TestRefusedChangesOfSettings(t *testing.T) {
 		err    error
 		says   string
 	}{
-		{"data.dir=elsewhere", []int32{1}, kerr.InvalidRequest, "read when a node starts"},
+		{"data.dir=elsewhere", []int32{1}, kerr.InvalidRequest, "is a static setting"},
 		{"num.partitons=5", []int32{1}, kerr.InvalidRequest, `nearest "num.partitions"`},
-		{"num.partitions=0", []int32{1}, kerr.InvalidConfig, "allowed is 1 to 100000"},
-		{"num.partitions=many", nil, kerr.InvalidConfig, "not a whole number"},
+		{"num.partitions=0", []int32{1}, kerr.InvalidConfig, "allowed values: 1 to 100000"},
+		{"num.partitions=many", nil, kerr.InvalidConfig, "not an integer"},
 		{"timer.delay.levels=soon", []int32{1}, kerr.InvalidConfig, "delay level 1"},
-		{"advertised.listeners=OTHER://a:1", []int32{1}, kerr.InvalidConfig, "no listener OTHER"},
-		{"advertised.listeners=PLAINTEXT://a:1", nil, kerr.InvalidRequest, "differs from node to node"},
-		{"group.max.session.timeout.ms=10", []int32{1}, kerr.InvalidConfig, "in order"},
+		{"advertised.listeners=OTHER://a:1", []int32{1}, kerr.InvalidConfig, "unknown listener OTHER"},
+		{"advertised.listeners=PLAINTEXT://a:1", nil, kerr.InvalidRequest, "is a per-node setting"},
+		{"group.max.session.timeout.ms=10", []int32{1}, kerr.InvalidConfig, "at most group.max.session.timeout.ms"},
 	} {
 		if err := admin.set([]string{test.change}, test.nodes...); !errors.Is(err, test.err) || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%s: %v", test.change, err)

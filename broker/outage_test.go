@@ -60,11 +60,11 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 	}
 	must.OK(t, nodes[0].Close())
 	await(t, "the node that is left notices", func() bool { return metric(left, offline) == "6" })
-	const why = "nothing can be written: nodes 1 and 2 don't answer; start them, or mend the network between"
+	const why = "no partition accepts writes: nodes 1 and 2 do not respond; start them, or check the network"
 	if code, text := readiness(left); code == 200 || !strings.Contains(text, why) {
 		t.Errorf("/readyz says %d %s", code, text)
 	}
-	if code, text := liveness(left); code != 200 || !strings.Contains(text, why) || !strings.Contains(text, "the metadata quorum has no leader in reach") {
+	if code, text := liveness(left); code != 200 || !strings.Contains(text, why) || !strings.Contains(text, "the metadata quorum has no reachable leader") {
 		t.Errorf("/healthz says %d %s", code, text)
 	}
 	batch := message.Build([]message.Record{{Value: []byte("v"), Timestamp: 1}}, message.BuildOptions{})
@@ -113,7 +113,7 @@ func TestAShardsMajorityIsDown(t *testing.T) {
 	for _, b := range nodes[2:] {
 		await(t, "a node notices", func() bool { o := b.shards.outage.Load(); return o != nil && o.count == len(lost) })
 		_, text := liveness(b)
-		for _, want := range []string{"2 of 5 partitions take no writes (orders-", "nodes 1 and 2 don't answer; start them"} {
+		for _, want := range []string{"2 of 5 partitions are unavailable for writes (orders-", "nodes 1 and 2 do not respond; start them"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("node %d says %s", b.NodeID(), text)
 			}
@@ -134,7 +134,7 @@ func TestAShardsMajorityIsDown(t *testing.T) {
 	}
 	// Removing a node now would prevent the shard from regaining its majority.
 	_, err := node{nodes[2]}.Propose(patience(t), &controller.RemoveNode{Node: 1})
-	if !errors.Is(err, controller.ErrNodeInUse) || !strings.Contains(err.Error(), "start node 1 again") {
+	if !errors.Is(err, controller.ErrNodeInUse) || !strings.Contains(err.Error(), "restart node 1") {
 		t.Errorf("node 1 is removed while a shard needs it: %v", err)
 	}
 }
@@ -145,7 +145,7 @@ func TestAStartWithoutAMajority(t *testing.T) {
 	for _, b := range openTogether(t, options) {
 		must.OK(t, b.Close())
 	}
-	awaitSentence(t, options[0], "nodes 2 and 3 don't answer; start them")
+	awaitSentence(t, options[0], "nodes 2 and 3 do not respond; start them")
 }
 
 // A removed node that restarts waits, and reports the cause and the remedy.
@@ -160,7 +160,7 @@ func TestARemovedNodeReturns(t *testing.T) {
 		_, err := node{nodes[0]}.Propose(patience(t), &controller.RemoveNode{Node: 4})
 		return err == nil
 	})
-	awaitSentence(t, options[3], "node 4 was removed from the cluster; to have it join again, stop it and start it with an empty data directory (mv ")
+	awaitSentence(t, options[3], "node 4 was removed from the cluster; to rejoin, stop it and start it with an empty data directory (mv ")
 	options[3].FS = vfs.NewMemory()
 	openTogether(t, options[3:])
 }
@@ -169,7 +169,7 @@ func TestARemovedNodeReturns(t *testing.T) {
 func TestAnOldMetadataLog(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	err := b.oldDirectory(fmt.Errorf("metadata log: %w", raftlog.ErrUnclean))
-	if !errors.Is(err, raftlog.ErrUnclean) || !strings.Contains(err.Error(), "while the other nodes run, start it with an empty data directory (mv ") {
+	if !errors.Is(err, raftlog.ErrUnclean) || !strings.Contains(err.Error(), "while the other nodes are running, start it with an empty data directory (mv ") {
 		t.Error(err)
 	}
 	if err := b.oldDirectory(io.EOF); err != io.EOF {

@@ -24,9 +24,9 @@ func TestPermissionSettings(t *testing.T) {
 		}
 	}
 	for _, test := range []struct{ settings, want string }{
-		{"authorizer.class.name=com.example.Authorizer", "Java classes are not run"},
-		{"super.users=User:admin", "not served without authorizer.class.name"},
-		{"authorizer.class.name=" + standardAuthorizer + " super.users=admin", `"admin", must be principals`},
+		{"authorizer.class.name=com.example.Authorizer", "Java classes cannot be loaded"},
+		{"super.users=User:admin", "authorizer.class.name is not"},
+		{"authorizer.class.name=" + standardAuthorizer + " super.users=admin", `"admin"; expected principals`},
 		{"authorizer.class.name=" + standardAuthorizer + " super.users=User:a,User:b", "separated by semicolons"},
 	} {
 		if _, err := merge(strings.Fields(test.settings)...); err == nil || !strings.Contains(err.Error(), test.want) {

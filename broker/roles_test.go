@@ -51,7 +51,7 @@ func TestBrokersWithoutTheirController(t *testing.T) {
 		return s.Leader
 	}
 	for _, b := range brokers {
-		until("a broker says what it lacks", func() bool { return strings.Contains(b.lacksQuorum(), "no leader in reach") })
+		until("a broker says what it lacks", func() bool { return strings.Contains(b.lacksQuorum(), "no reachable leader") })
 	}
 	before := leader(brokers[0])
 	for _, b := range brokers {

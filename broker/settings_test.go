@@ -112,7 +112,7 @@ func TestTheForeignTableIsSound(t *testing.T) {
 // unsafe to ignore are rejected.
 func TestForeignSettings(t *testing.T) {
 	const cluster = " controller.quorum.voters=1@a:1,2@b:1,3@c:1 listeners=PLAINTEXT://:0,CONTROLLER://:1"
-	for _, test := range []struct{ settings, warning, refusal string }{
+	for _, test := range []struct{ settings, warning, wantErr string }{
 		{settings: "num.io.threads=8 offsets.topic.replication.factor=1 sendThreadPoolNums=16 mapedFileSizeCommitLog=1 KAFKA_HEAP_OPTS=-Xmx1g"},
 		{settings: "log.cleanup.policy=delete min.insync.replicas=1 default.replication.factor=1 unclean.leader.election.enable=false brokerRole=ASYNC_MASTER"},
 		{settings: "authorizer.class.name= security.inter.broker.protocol=PLAINTEXT aclEnable=false authenticationEnabled=FALSE brokerPermission=6"},
@@ -120,17 +120,17 @@ func TestForeignSettings(t *testing.T) {
 		{settings: "aclEnable=true authorizationEnabled=true authenticationEnabled=true rocketmq.password.key.file=k authorizer.class.name=" + standardAuthorizer},
 		{settings: "initAuthenticationUser={\"username\":\"a\"}", warning: "duolog user add --rocketmq"},
 		{settings: "log.cleanup.policy= log.roll.hours=24 log.retention.hours=-2"},
-		{settings: "log.retention.hours=0", warning: "the retention is 0, p (line 1)"},
+		{settings: "log.retention.hours=0", warning: "retention is 0 (p (line 1))"},
 		{settings: "broker.id=-1"},
 		{settings: "brokerName=broker-a", warning: "broker-0"},
 		{settings: "KAFKA_JMX_PORT=9101", warning: "/metrics"},
 		{settings: "KAFKA_CREATE_TOPICS=orders:3:1", warning: "duolog topic create"},
-		{settings: "KAFKA_CLIENT_USERS=ann", refusal: "duolog user add"},
+		{settings: "KAFKA_CLIENT_USERS=ann", wantErr: "duolog user add"},
 		{settings: "min.insync.replicas=2", warning: "majority"},
 		{settings: "min.insync.replicas=3" + cluster, warning: "majority"},
 		{settings: "default.replication.factor=3", warning: "controller.quorum.voters"},
 		{settings: "unclean.leader.election.enable=true", warning: "majority"},
-		{settings: "zookeeper.connect=zk:2181", warning: "cluster of its own"},
+		{settings: "zookeeper.connect=zk:2181", warning: "single-node cluster"},
 		{settings: "enablePropertyFilter=true"},
 		{settings: "max.request.size=5 max.partition.fetch.bytes=5", warning: "max.request.size, max.partition.fetch.bytes"},
 		{settings: "retention.ms=5", warning: "log.retention.ms"},
@@ -140,17 +140,17 @@ func TestForeignSettings(t *testing.T) {
 		{settings: "log.cleanup.policy=compact log.cleaner.min.cleanable.ratio=0.25 compactionThreadNum=6 log.cleaner.io.max.bytes.per.second=1.7976931348623157E308"},
 		{settings: "log.cleanup.policy=delete,compact log.cleaner.enable=true log.cleaner.io.buffer.size=524288 enableCompaction=true"},
 		{settings: "log.cleaner.enable=false", warning: "cleanup.policy"},
-		{settings: "log.cleanup.policy=compress", refusal: `"compress" is not allowed`},
-		{settings: "log.cleanup.policy=compact,compact", refusal: "is not allowed"},
-		{settings: "log.cleaner.min.cleanable.ratio=1.5", refusal: "0 to 1"},
-		{settings: "controller.quorum.bootstrap.servers=1@a:1", refusal: "the setting is called controller.quorum.voters"},
-		{settings: "controller.quorum.bootstrap.servers=a", refusal: "not of the form host:port"},
-		{settings: "brokerRole=SLAVE controller.quorum.voters=1@a:1 node.id=1", refusal: "cluster of its own"},
-		{settings: "brokerRole=SLAVE", refusal: "cluster of its own"},
-		{settings: "enableDLegerCommitLog=true", refusal: "cluster of its own"},
-		{settings: "brokerPermission=4", refusal: "rocketmq.perm"},
-		{settings: "config.providers=env", refusal: "not replaced"},
-		{settings: "create.topic.policy.class.name=a.B", refusal: "not be served"},
+		{settings: "log.cleanup.policy=compress", wantErr: `"compress" is not allowed`},
+		{settings: "log.cleanup.policy=compact,compact", wantErr: "is not allowed"},
+		{settings: "log.cleaner.min.cleanable.ratio=1.5", wantErr: "0 to 1"},
+		{settings: "controller.quorum.bootstrap.servers=1@a:1", wantErr: "use controller.quorum.voters"},
+		{settings: "controller.quorum.bootstrap.servers=a", wantErr: "not of the form host:port"},
+		{settings: "brokerRole=SLAVE controller.quorum.voters=1@a:1 node.id=1", wantErr: "single-node cluster"},
+		{settings: "brokerRole=SLAVE", wantErr: "single-node cluster"},
+		{settings: "enableDLegerCommitLog=true", wantErr: "single-node cluster"},
+		{settings: "brokerPermission=4", wantErr: "rocketmq.perm"},
+		{settings: "config.providers=env", wantErr: "not expanded"},
+		{settings: "create.topic.policy.class.name=a.B", wantErr: "not be enforced"},
 	} {
 		var given []GivenSetting
 		for _, s := range strings.Fields(test.settings) {
@@ -158,8 +158,8 @@ func TestForeignSettings(t *testing.T) {
 			given = append(given, GivenSetting{Name: name, Value: value, Place: "p (line 1)"})
 		}
 		o, err := MergeSettings(given)
-		if test.refusal != "" {
-			if err == nil || !strings.Contains(err.Error(), test.refusal) || !strings.Contains(err.Error(), "p (line 1)") {
+		if test.wantErr != "" {
+			if err == nil || !strings.Contains(err.Error(), test.wantErr) || !strings.Contains(err.Error(), "p (line 1)") {
 				t.Errorf("%s: %v", test.settings, err)
 			}
 			continue
@@ -211,7 +211,7 @@ func TestNamesThatYield(t *testing.T) {
 func TestDirectoriesOfKafka(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a,b")
 	given := []GivenSetting{{Name: "log.dirs", Value: name, Place: "p"}}
-	if _, err := MergeSettings(given); err == nil || !strings.Contains(err.Error(), "a node keeps everything in one directory, and these are 2") {
+	if _, err := MergeSettings(given); err == nil || !strings.Contains(err.Error(), "a node uses a single data directory, but 2 are listed") {
 		t.Errorf("%v", err)
 	}
 	must.OK(t, os.MkdirAll(name, 0o755))
@@ -257,13 +257,13 @@ func TestSettingsOfTLS(t *testing.T) {
 		}
 	}
 	for _, test := range []struct{ want, settings string }{
-		{"no listener speaks TLS", "listener.security.protocol.map=SPARE:PLAINTEXT ssl.truststore.location=ca.pem"},
-		{"listener SPARE speaks no TLS", nodes + " listener.name.spare.ssl.keystore.location=a.pem"},
+		{"no listener uses TLS", "listener.security.protocol.map=SPARE:PLAINTEXT ssl.truststore.location=ca.pem"},
+		{"listener SPARE has TLS settings", nodes + " listener.name.spare.ssl.keystore.location=a.pem"},
 		{"with a certificate for each", "listener.security.protocol.map=CONTROLLER:SASL_SSL"},
 		{"not allowed", nodes + " ssl.keystore.type=BKS"},
-		{"before TLS 1.2", all + " ssl.enabled.protocols=TLSv1.1"},
+		{"versions before 1.2", all + " ssl.enabled.protocols=TLSv1.1"},
 		{"ssl.principal.mapping.rules", all + " ssl.principal.mapping.rules=RULE:(/x/"},
-		{"no setting of TLS by this name", all + " ssl.engine.factory.class=a.B"},
+		{"Unknown TLS setting", all + " ssl.engine.factory.class=a.B"},
 	} {
 		if _, err := assemble(strings.Fields(test.settings)...); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v", test.settings, err)
@@ -278,7 +278,7 @@ func TestSettingsOfTLS(t *testing.T) {
 func TestSecurityIsNotIgnored(t *testing.T) {
 	for name, want := range map[string]string{
 		"aclEnable=true": "authorizer.class.name", "authorizationEnabled=true": "authorizer.class.name", "authenticationEnabled=true": "rocketmq.password.key.file",
-		"authorizer.class.name=x": "not served", "sasl.enabled.mechanisms=x": "not served", "ssl.keystore.location=x": "TLS", "tlsEnable=x": "TLS",
+		"authorizer.class.name=x": "not supported", "sasl.enabled.mechanisms=x": "not supported", "ssl.keystore.location=x": "TLS", "tlsEnable=x": "TLS",
 	} {
 		name, value, _ := strings.Cut(name, "=")
 		if _, err := MergeSettings([]GivenSetting{{Name: name, Value: value, Place: "p (line 1)"}}); err == nil || !strings.Contains(err.Error(), want) {

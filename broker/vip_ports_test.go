@@ -173,7 +173,7 @@ func TestAPortForOldClientsIsInNobodysWay(t *testing.T) {
 	log := &logtext.Text{}
 	first := onPort(t, port+2, log)
 	told := oldClient(t, first)
-	if told["broker-0"] == port+2 || !strings.Contains(log.String(), "are told another port") {
+	if told["broker-0"] == port+2 || !strings.Contains(log.String(), "advertising another port") {
 		t.Errorf("told %v, the log says %s", told, log)
 	}
 	must.OK(t, other.Close(patience(t)))

@@ -121,17 +121,17 @@ func TestOpenDirectoryRefuses(t *testing.T) {
 		says    string
 	}{
 		{name: "other cluster", id: &Identity{NodeID: 1}, change: func(c *Config) { c.ClusterID = "mine" }, want: ErrOtherCluster,
-			says: `data is a data directory of cluster "c1", the configuration says "mine" (cluster.id)`},
+			says: `data is a data directory of cluster "c1", but cluster.id is "mine"`},
 		{name: "other node", id: &Identity{NodeID: 2}, want: ErrOtherNode,
-			says: `data is the data directory of node 2, the configuration says 1 (node.id)`},
+			says: `data is the data directory of node 2, but node.id is 1`},
 		{name: "log lost", id: &Identity{NodeID: 1, Incarnation: image.UUID{1}}, want: ErrMetadataMissing,
-			says: `data has no metadata folder any more, although node 1 was started from it before`},
+			says: `data has no metadata directory, although node 1 has run from it before`},
 		{name: "identity lost", prepare: []func(vfs.FS) error{mkdir("data/metadata"), write("data/metadata/log")}, want: ErrIdentityMissing,
 			says: `data holds logs but no meta.properties; restore that file or start with an empty directory`},
 		{name: "identity lost, shards there", prepare: []func(vfs.FS) error{mkdir("data/shards/0")}, want: ErrIdentityMissing,
 			says: `data holds logs but no meta.properties; restore that file or start with an empty directory`},
 		{name: "identity emptied", prepare: []func(vfs.FS) error{mkdir("data"), write("data/meta.properties")}, want: ErrIdentityDamaged,
-			says: `data/meta.properties: version="", this program knows version 1`},
+			says: `data/meta.properties: version="", but this build supports only version 1`},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -422,12 +422,12 @@ func TestWhoFoundsACluster(t *testing.T) {
 	elsewhere := at(1)
 	elsewhere.Cluster = "d"
 	for _, c := range []struct {
-		name    string
-		self    introduction
-		answers []introduction
-		founds  bool
-		joins   string
-		err     string
+		name      string
+		self      introduction
+		responses []introduction
+		founds    bool
+		joins     string
+		err       string
 	}{
 		{"one is missing", at(1), []introduction{at(3)}, false, "", ""},
 		{"all are there", at(1), []introduction{at(3), at(2)}, true, "", ""},
@@ -436,12 +436,12 @@ func TestWhoFoundsACluster(t *testing.T) {
 		{"it is founded", at(3), []introduction{member}, false, "c", ""},
 		{"its disk was wiped", wiped, []introduction{member, at(1)}, false, "c as a stranger", ""},
 		{"they are not known yet", introduction{Node: 1}, []introduction{at(2)}, false, "", ""},
-		{"somebody else answers in the place of one", at(1), []introduction{at(3), at(4)}, false, "", ""},
+		{"another node responds in place of a voter", at(1), []introduction{at(3), at(4)}, false, "", ""},
 		{"another list, and a cluster", at(3), []introduction{stranger, member}, false, "c", ""},
 		{"two clusters", at(3), []introduction{member, elsewhere}, false, "", `node 2 belongs to cluster "c" and node 1 to cluster "d"`},
-		{"they do not agree", at(1), []introduction{stranger}, false, "", "names the nodes [1 2 3] here and [1] at node 3"},
+		{"they do not agree", at(1), []introduction{stranger}, false, "", "lists nodes [1 2 3] here and [1] on node 3"},
 	} {
-		got, stranger, err := settle(c.self, c.answers)
+		got, stranger, err := settle(c.self, c.responses)
 		if stranger {
 			got.Cluster += " as a stranger"
 		}

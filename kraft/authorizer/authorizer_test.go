@@ -29,18 +29,18 @@ func TestRefusalsAreNoted(t *testing.T) {
 			t.Error("it is allowed")
 		}
 	}
-	want := `principal=User:mallory client=10.0.0.7 listener=CLIENTS operation=Read resource=Topic name=orders why="no rule is about the resource"`
+	want := `principal=User:mallory client=10.0.0.7 listener=CLIENTS operation=Read resource=Topic name=orders why="no ACL matches the resource"`
 	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), want) {
 		t.Errorf("the log says\n%s", &log)
 	}
 	now = now.Add(time.Second)
-	if a.MayAny(img, c, image.Write, image.TopicResource) || !strings.Contains(log.String(), "refused_since_last_line=4") {
+	if a.MayAny(img, c, image.Write, image.TopicResource) || !strings.Contains(log.String(), "denied_since_last_line=4") {
 		t.Errorf("the log says\n%s", &log)
 	}
 	for range changeLines + 1 {
 		a.Changes(c, "DeleteTopics", "orders", Decision{Allowed: true, why: isSuper})
 	}
-	if want := `principal=User:mallory client=10.0.0.7 listener=CLIENTS request=DeleteTopics about=orders why="the user is one of super.users"`; strings.Count(log.String(), want) != changeLines {
+	if want := `principal=User:mallory client=10.0.0.7 listener=CLIENTS request=DeleteTopics about=orders why="the user is in super.users"`; strings.Count(log.String(), want) != changeLines {
 		t.Errorf("the log says\n%s", &log)
 	}
 	page := httptest.NewRecorder()

@@ -159,8 +159,8 @@ func FuzzDecodeCommand(f *testing.F) {
 
 // A rejection prints its message and unwraps to its sentinel.
 func TestRefusalsAreSentences(t *testing.T) {
-	err := refuse(ErrTopicExists, "topic %q exists already", "orders")
-	if err.Error() != `topic "orders" exists already` || !errors.Is(err, ErrTopicExists) {
+	err := refuse(ErrTopicExists, "topic %q already exists", "orders")
+	if err.Error() != `topic "orders" already exists` || !errors.Is(err, ErrTopicExists) {
 		t.Errorf("%v", err)
 	}
 }

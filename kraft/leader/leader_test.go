@@ -67,7 +67,7 @@ func TestAsk(t *testing.T) {
 		{2, 3, false, 4, "", "out of reach"},
 		{2, 3, true, 4, "node 1, shard 3: 8", ""},
 		{2, 9, false, 4, "", "no leader"},
-		{2, 9, true, 4, "", "no shard 9"},
+		{2, 9, true, 4, "", "shard 9 does not exist"},
 	} {
 		ask := func() (string, error) { return w.asks[tt.from].Ask(t.Context(), tt.shard, &question{tt.number}) }
 		if tt.any {
