@@ -118,7 +118,7 @@ func (d *diskWatch) watch(ctx context.Context) {
 	}
 }
 
-// look measures the disk and logs changes of its level.
+// measure reads the disk usage and logs changes of its level.
 func (d *diskWatch) look() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

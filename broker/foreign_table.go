@@ -72,7 +72,7 @@ var foreign = []ForeignSection{
 	}, {
 		Names:  "quota.producer.default quota.consumer.default client.quota.callback.class",
 		Unless: isOneOf("", "9223372036854775807"), Answer: Warned,
-		Doc: "Quotas are not configured in node settings. Set client quotas with kafka-configs.sh.",
+		Doc: "Quotas are not configured in node settings. Set client quotas with duolog quota set or kafka-configs.sh.",
 	}, {
 		Names:  "max.connection.creation.rate",
 		Unless: isOneOf("2147483647"), Answer: Warned,
