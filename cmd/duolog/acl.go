@@ -59,7 +59,7 @@ func (d *dial) addACL() *cobra.Command {
 
 func (d *dial) printACLs(w writer, rows []admin.Rule) error {
 	return d.print(w, rows, func(w writer) error {
-		table := newTable(w, "USER", "MAY", "ACTION", "RESOURCE", "FROM")
+		table := newTable(w, "USER", "ALLOWED", "ACTION", "RESOURCE", "HOST")
 		for _, r := range rows {
 			may := "yes"
 			if r.Permission == image.Deny.String() {

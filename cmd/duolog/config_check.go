@@ -82,7 +82,7 @@ func (c checked) write(w writer) error {
 	if len(c.Settings) == 0 {
 		fmt.Fprintln(w, "no settings given; a node would start with the defaults")
 	} else {
-		table := newTable(w, "SETTING", "VALUE", "FROM")
+		table := newTable(w, "SETTING", "VALUE", "SOURCE")
 		for _, s := range c.Settings {
 			table.row(s.Name, whole(valueOf(s.Value)), whole(s.Place))
 		}

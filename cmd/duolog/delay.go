@@ -70,7 +70,7 @@ func (d *delayVerbs) list() *cobra.Command {
 }
 
 func printDelayed(w writer, list *remoting.DelayedList, now time.Time) error {
-	t := newTable(w, "DUE", "IN", "TOPIC", "PARTITION", "RECORDS", "BYTES", "KEYS", "HANDLE")
+	t := newTable(w, "DUE", "REMAINING", "TOPIC", "PARTITION", "RECORDS", "BYTES", "KEYS", "HANDLE")
 	for _, m := range list.Delayed {
 		due := time.UnixMilli(m.Due)
 		t.row(timestamp(due.UTC()), due.Sub(now).Round(time.Second), m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Records, m.Bytes, orDash(m.Keys), whole(m.Handle))

@@ -53,7 +53,7 @@ func (d *dead) list() *cobra.Command {
 					return err
 				}
 				return d.print(cmd.OutOrStdout(), groups, func(w writer) error {
-					table := newTable(w, "GROUP", "MESSAGES", "LAST")
+					table := newTable(w, "GROUP", "MESSAGES", "LATEST")
 					for _, g := range groups {
 						table.row(g.Group, g.Messages, timestamp(g.Last))
 					}
@@ -89,7 +89,7 @@ func (d *dead) show() *cobra.Command {
 const bodyColumn = 60
 
 func writeLetters(w writer, found []client.Message, sum int64) error {
-	table := newTable(w, "PLACE", "GIVEN UP", "FROM", "KEYS", "BODY")
+	table := newTable(w, "LOCATION", "DEAD-LETTERED", "ORIGIN TOPIC", "KEYS", "BODY")
 	for i := range found {
 		m := &found[i]
 		body := []rune(text.Printable(string(m.Body)))
@@ -108,14 +108,14 @@ func writeLetters(w writer, found []client.Message, sum int64) error {
 func (d *dead) resend() *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
-		Use:     "resend GROUP [PLACE…]",
+		Use:     "resend GROUP [LOCATION…]",
 		Aliases: []string{"redrive"},
 		Short:   "Redeliver a group's dead letters, all or selected ones",
-		Long: `Redeliver all of a group's dead letters, or only those listed in the PLACE column of "duolog dlq show".
+		Long: `Redeliver all of a group's dead letters, or only those listed in the LOCATION column of "duolog dlq show".
 
 Messages go to the group's retry topic, so other groups do not receive them again. --to sends them to another topic
 and all its consumers; share groups require it because they have no retry topic. Sent messages are deleted from the
-dead-letter topic, except when selected by PLACE. An interrupted resend may cause duplicates.`,
+dead-letter topic, except when selected by LOCATION. An interrupted resend may cause duplicates.`,
 		Example: "  duolog dlq resend billing\n  duolog dlq resend billing broker-0/0@42\n  duolog dlq resend billing --to orders",
 		Args:    atLeast("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -94,7 +94,7 @@ func (d *dial) groupsWithLag(cmd *cobra.Command, ctx context.Context, c *admin.C
 }
 
 func groupTable(w writer) *table {
-	return newTable(w, "GROUP", "KIND", "STATE", "MEMBERS", "LAG", "LATE")
+	return newTable(w, "GROUP", "KIND", "STATE", "MEMBERS", "LAG", "TIME LAG")
 }
 
 // addGroup adds a row with a group's total lag and maximum time lag.
@@ -121,8 +121,8 @@ func (d *dial) describeGroup() *cobra.Command {
 		Short:   "Show a group's offsets, lag and members",
 		Long: `Show a group's offsets, lag and members.
 
-LAG is the number of unconsumed records, and LATE is the age of the oldest one. Without a committed offset, LAG counts
-from the group's start position: RocketMQ consumers report it, and Kafka consumers are assumed to start at the
+LAG is the number of unconsumed records, and TIME LAG is the age of the oldest one. Without a committed offset, LAG
+counts from the group's start position: RocketMQ consumers report it, and Kafka consumers are assumed to start at the
 first record.
 
 MEMBER is the partition's consumer. RocketMQ consumers assign partitions on the client side, so their assignment is
@@ -153,7 +153,7 @@ func writeGroup(w writer, g *admin.GroupDescription) error {
 		return err
 	}
 	if len(g.Offsets) > 0 {
-		table := newTable(w, "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LATE", "MEMBER")
+		table := newTable(w, "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "TIME LAG", "MEMBER")
 		uncommitted, reader := false, readers(g)
 		for _, p := range g.Offsets {
 			uncommitted = uncommitted || p.Committed < 0 && p.Lag > 0

@@ -11,7 +11,7 @@ func writeLent(w writer, lent []remoting.LentQueue, now time.Time) error {
 	if len(lent) == 0 {
 		return nil
 	}
-	table := newTable(w, "TOPIC", "PARTITION", "OUT", "WAITING", "FIRST", "DELIVERED", "AGO")
+	table := newTable(w, "TOPIC", "PARTITION", "IN FLIGHT", "WAITING", "FIRST OFFSET", "DELIVERIES", "AGE")
 	for _, q := range lent {
 		table.row(q.Topic, q.Partition, q.Out, q.Waiting, q.First, q.Times, now.Sub(time.UnixMilli(q.Since)).Round(time.Second))
 	}
@@ -21,14 +21,14 @@ func writeLent(w writer, lent []remoting.LentQueue, now time.Time) error {
 	if err := writeHolders(w, lent, now); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(w, "OUT: messages delivered but not acknowledged. WAITING: those of them available for redelivery. FIRST: the first such offset. DELIVERED: its delivery count. AGO: time since its last delivery")
+	_, err := fmt.Fprintln(w, "IN FLIGHT: messages delivered but not acknowledged. WAITING: those of them available for redelivery. FIRST OFFSET: the first in-flight message. DELIVERIES: its delivery count. AGE: time since its last delivery")
 	return err
 }
 
 // writeHolders prints the members that hold in-flight messages. Holders of messages delivered by a previous leader are
 // unknown.
 func writeHolders(w writer, lent []remoting.LentQueue, now time.Time) error {
-	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "OUT", "FIRST", "MOST DELIVERED", "LONGEST"), 0
+	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "IN FLIGHT", "FIRST OFFSET", "MAX DELIVERIES", "MAX AGE"), 0
 	for _, q := range lent {
 		for _, h := range q.Holders {
 			table.row(orDash(h.Member), q.Topic, q.Partition, h.Out, h.First, h.Times, now.Sub(time.UnixMilli(h.Since)).Round(time.Second))

@@ -27,7 +27,7 @@ func TestPoppedMessagesAreShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := strings.Join(strings.Fields(v.ok("group", "describe", "billing")), " ")
-	if !regexp.MustCompile(`OUT WAITING FIRST DELIVERED AGO orders 0 2 0 0 1 \w+ HELD BY .* LONGEST 127.0.0.1:\d+ orders 0 2 0 1 `).MatchString(text) {
+	if !regexp.MustCompile(`IN FLIGHT WAITING FIRST OFFSET DELIVERIES AGE orders 0 2 0 0 1 \w+ HELD BY .* MAX AGE 127.0.0.1:\d+ orders 0 2 0 1 `).MatchString(text) {
 		t.Errorf("the group is described as\n%s", text)
 	}
 	if text := strings.Join(strings.Fields(v.ok("group", "describe", "billing", "-o", "json")), ""); !strings.Contains(text, `"lent":[{"group":"billing","topic":"orders","partition":0,"out":2`) {

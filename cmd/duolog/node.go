@@ -38,7 +38,7 @@ func (d *dial) listNodes() *cobra.Command {
 					return fmt.Errorf("listing nodes: %w", err)
 				}
 				return d.print(cmd.OutOrStdout(), nodes, func(w writer) error {
-					table := newTable(w, "NODE", "ROLES", "RACK", "KAFKA ADDRESS", "SERVES")
+					table := newTable(w, "NODE", "ROLES", "RACK", "KAFKA ADDRESS", "SERVING")
 					for _, n := range nodes {
 						address := "-"
 						if n.Host != "" {

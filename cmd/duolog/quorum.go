@@ -95,7 +95,7 @@ func printQuorum(w writer, q *admin.Quorum) error {
 	} else {
 		fmt.Fprintf(w, "led by node %d in epoch %d, committed up to %d\n", q.Leader, q.Epoch, q.Committed)
 	}
-	table := newTable(w, "NODE", "ROLE", "LOG END", "LAG", "HEARD OF")
+	table := newTable(w, "NODE", "ROLE", "LOG END", "LAG", "ACTIVE")
 	for _, part := range []struct {
 		role  string
 		nodes []admin.QuorumNode

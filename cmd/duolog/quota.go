@@ -102,7 +102,7 @@ func (d *dial) listQuotas() *cobra.Command {
 					return err
 				}
 				return d.print(cmd.OutOrStdout(), quotas, func(w writer) error {
-					table := newTable(w, "WHOM", "LIMIT", "VALUE")
+					table := newTable(w, "ENTITY", "LIMIT", "VALUE")
 					for _, q := range quotas {
 						for _, name := range slices.Sorted(maps.Keys(q.Limits)) {
 							table.row(entityName(q.Entity), name, strconv.FormatFloat(q.Limits[name], 'f', -1, 64))

@@ -116,7 +116,7 @@ func announce(w writer, node *broker.Broker, took time.Duration) error {
 		fmt.Fprintln(w, "console", url)
 	}
 	fmt.Fprintf(w, "duolog %s, node %d of cluster %s, data in %s\n", version, node.NodeID(), node.ClusterID(), node.DataDir())
-	table := newTable(w, "LISTENER", "SPEAKS", "BOUND", "CLIENTS ARE TOLD")
+	table := newTable(w, "LISTENER", "PROTOCOL", "BOUND", "ADVERTISED")
 	ready, vip := fmt.Sprintf("ready in %d ms", took.Milliseconds()), node.VIPAddresses()
 	for _, a := range node.Addresses() {
 		table.row(a.Name, speaks(a), a.Bound, a.Advertised)

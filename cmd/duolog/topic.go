@@ -199,7 +199,7 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 		return nil
 	}
 	fmt.Fprintln(w)
-	table := newTable(w, "PARTITION", "COMPACTED BELOW", "BYTES BEFORE", "BYTES AFTER", "NOT YET", "LAST ROUND")
+	table := newTable(w, "PARTITION", "COMPACTED BELOW", "BYTES BEFORE", "BYTES AFTER", "DIRTY BYTES", "LAST RUN")
 	var failed []string
 	for _, p := range partitions {
 		c := p.Compaction

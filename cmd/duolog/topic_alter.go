@@ -79,7 +79,7 @@ func (d *dial) printConfigs(w writer, configs []admin.Config, all bool) error {
 		}
 	}
 	return d.print(w, shown, func(w writer) error {
-		table := newTable(w, "CONFIG", "VALUE", "FROM", "DEFAULT")
+		table := newTable(w, "CONFIG", "VALUE", "SOURCE", "DEFAULT")
 		for _, c := range shown {
 			table.row(c.Name, whole(valueOf(c.Value)), c.Source, whole(valueOf(c.Default)))
 		}

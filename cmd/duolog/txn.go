@@ -76,7 +76,7 @@ func rowsOf(waiting []admin.HalfMessage, open []admin.Transaction) []any {
 }
 
 func printPrepared(w writer, waiting []admin.HalfMessage, now time.Time) error {
-	t := newTable(w, "POSITION", "AGE", "ASKED", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
+	t := newTable(w, "POSITION", "AGE", "CHECKS", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
 	for i := range waiting {
 		h := &waiting[i]
 		t.row(h.Place(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic, admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)

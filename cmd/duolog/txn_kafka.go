@@ -27,7 +27,7 @@ func (v *txnVerbs) underWay(cmd *cobra.Command) (open []admin.Transaction, err e
 }
 
 func printTransactions(w writer, all []admin.Transaction, now time.Time) error {
-	t := newTable(w, "TRANSACTIONAL ID", "STATE", "AGE", "TIME-OUT", "PRODUCER", "COORDINATOR", "PARTITIONS")
+	t := newTable(w, "TRANSACTIONAL ID", "STATE", "AGE", "TIMEOUT", "PRODUCER", "COORDINATOR", "PARTITIONS")
 	for _, x := range all {
 		age := "-"
 		if x.UnderWay() {

@@ -129,7 +129,7 @@ func (d *dial) listUsers() *cobra.Command {
 					return err
 				}
 				return d.print(cmd.OutOrStdout(), users, func(w writer) error {
-					table := newTable(w, "USER", "LOGS IN BY")
+					table := newTable(w, "USER", "MECHANISMS")
 					for _, u := range users {
 						var names []string
 						for _, kept := range u.Credentials {
