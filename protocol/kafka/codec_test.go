@@ -164,14 +164,14 @@ func TestParseHeader(t *testing.T) {
 		rest  string
 		ok    bool
 	}{
-		"v1":            {append(plain, "body"...), ptr("kgo"), "body", true},
-		"v2":            {append(tagged, "body"...), ptr("kgo"), "body", true},
-		"null id":       {null, nil, "b", true},
-		"no tags":       {header(3, 9, 7, "kgo", false), nil, "", false},
-		"cut in id":     {plain[:11], nil, "", false},
-		"cut in fields": {plain[:7], nil, "", false},
-		"empty":         {nil, nil, "", false},
-		"many tags":     {append(header(3, 9, 7, "", false), 0xff, 0xff, 0xff, 0xff, 0x0f), nil, "", false},
+		"v1":               {append(plain, "body"...), ptr("kgo"), "body", true},
+		"v2":               {append(tagged, "body"...), ptr("kgo"), "body", true},
+		"null id":          {null, nil, "b", true},
+		"no tags":          {header(3, 9, 7, "kgo", false), nil, "", false},
+		"truncated id":     {plain[:11], nil, "", false},
+		"truncated fields": {plain[:7], nil, "", false},
+		"empty":            {nil, nil, "", false},
+		"many tags":        {append(header(3, 9, 7, "", false), 0xff, 0xff, 0xff, 0xff, 0x0f), nil, "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, rest, err := ParseHeader(tc.bytes, nil, flexible)

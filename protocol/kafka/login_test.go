@@ -130,7 +130,7 @@ func TestNobodyIsServedBeforeALogin(t *testing.T) {
 			"nothing":          func(net.Conn) {},
 			"versions":         func(c net.Conn) { ask(t, c, kmsg.NewPtrApiVersionsRequest(), 3) },
 			"a handshake":      func(c net.Conn) { ask(t, c, begin("PLAIN"), 1) },
-			"half a login":     func(c net.Conn) { ask(t, c, begin("SCRAM-SHA-256"), 1); ask(t, c, say("n,,n=alice,r=abc"), 2) },
+			"partial exchange": func(c net.Conn) { ask(t, c, begin("SCRAM-SHA-256"), 1); ask(t, c, say("n,,n=alice,r=abc"), 2) },
 			"a wrong password": func(c net.Conn) { ask(t, c, begin("PLAIN"), 1); ask(t, c, say("\x00alice\x00pen"), 2) },
 			"no mechanism":     func(c net.Conn) { ask(t, c, begin("GSSAPI"), 1) },
 		} {
@@ -144,7 +144,7 @@ func TestNobodyIsServedBeforeALogin(t *testing.T) {
 				t.Errorf("after %s a request is answered %+v", name, answer)
 			}
 		}
-		if !strings.Contains(g.log.String(), "the client has not logged in") {
+		if !strings.Contains(g.log.String(), "wire: authentication failed") {
 			t.Errorf("the log does not say why:\n%s", g.log)
 		}
 	})
@@ -178,7 +178,7 @@ func TestLogins(t *testing.T) {
 			t.Errorf("served: %v, as %q", ok, g.asked)
 		}
 
-		const told = "the login by PLAIN has failed: there is no such user, or the password is another one"
+		const told = "authentication with PLAIN failed: invalid username or password"
 		for _, message := range []string{"\x00alice\x00pen", "\x00bob\x00pencil"} {
 			c, began := g.dial(), time.Now()
 			ask(t, c, begin("PLAIN"), 1)
@@ -206,13 +206,13 @@ func TestSessions(t *testing.T) {
 		as     string
 		served bool
 	}{
-		"in time":            {session - time.Second, false, "", "", true},
-		"too late":           {session + time.Second, false, "", "", false},
-		"again":              {session - time.Second, true, "PLAIN", rightPassword, true},
-		"again, after all":   {session + time.Second, true, "PLAIN", rightPassword, true},
-		"by a wrong word":    {session - time.Second, true, "PLAIN", "\x00alice\x00pen", false},
-		"by another way":     {session - time.Second, true, "SCRAM-SHA-256", "n,,n=alice,r=abc", false},
-		"too soon, and late": {time.Second / 2, true, "PLAIN", rightPassword, true},
+		"in time":              {session - time.Second, false, "", "", true},
+		"too late":             {session + time.Second, false, "", "", false},
+		"reauthenticated":      {session - time.Second, true, "PLAIN", rightPassword, true},
+		"reauthenticated late": {session + time.Second, true, "PLAIN", rightPassword, true},
+		"wrong password":       {session - time.Second, true, "PLAIN", "\x00alice\x00pen", false},
+		"different mechanism":  {session - time.Second, true, "SCRAM-SHA-256", "n,,n=alice,r=abc", false},
+		"too soon":             {time.Second / 2, true, "PLAIN", rightPassword, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

@@ -174,12 +174,12 @@ func TestRefusals(t *testing.T) {
 		log  string
 	}{
 		"unknown key":     {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrHeartbeatRequest(), 0)) }, "key 12 (Heartbeat)"},
-		"unknown version": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 13)) }, "Metadata version 13, we serve 1 to 12"},
-		"too low":         {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 0)) }, "Metadata version 0, we serve 1 to 12"},
-		"cut body": {func(t *testing.T, c net.Conn) {
+		"unknown version": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 13)) }, "Metadata version 13, supported versions are 1 to 12"},
+		"too low":         {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 0)) }, "Metadata version 0, supported versions are 1 to 12"},
+		"truncated body": {func(t *testing.T, c net.Conn) {
 			_, _ = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(cut))), cut...))
-		}, "request cannot be decoded"},
-		"oversized": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(big, 4)) }, "request is larger than its kind may be"},
+		}, "malformed request"},
+		"oversized": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(big, 4)) }, "request too large"},
 		"handler closes": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrFindCoordinatorRequest(), 0)) },
 			"on purpose"},
 	} {
@@ -213,7 +213,7 @@ func TestNewTableRefuses(t *testing.T) {
 		"twice":           {versions, versions},
 		"unknown key":     {versions, {Key: 999, Handle: handle}},
 		"above the codec": {versions, {Key: kmsg.Metadata, Max: 99, Handle: handle}},
-		"upside down":     {versions, {Key: kmsg.Metadata, Min: 3, Max: 2, Handle: handle}},
+		"inverted range":  {versions, {Key: kmsg.Metadata, Min: 3, Max: 2, Handle: handle}},
 		"no handler":      {versions, {Key: kmsg.Metadata, Max: 2}},
 	} {
 		if _, err := NewTable(rows); err == nil {

@@ -71,7 +71,7 @@ func (b *book) join(t *testing.T, who Identity, o Options) *member {
 	})
 	m.Handle(echo, func(_ context.Context, from Identity, body []byte) ([]byte, error) {
 		if len(body) == 0 {
-			return nil, errors.New("nothing to say")
+			return nil, errors.New("empty request")
 		}
 		return fmt.Appendf(nil, "%d said %s", from.Node, body), nil
 	})
@@ -125,7 +125,7 @@ func TestMessagesAndRequests(t *testing.T) {
 		t.Fatalf("%q, %v", got, err)
 	}
 	var remote *RemoteError
-	if _, err := one.Call(t.Context(), 2, echo, true, nil); !errors.As(err, &remote) || remote.Node != 2 || remote.Sentence != "nothing to say" {
+	if _, err := one.Call(t.Context(), 2, echo, true, nil); !errors.As(err, &remote) || remote.Node != 2 || remote.Sentence != "empty request" {
 		t.Fatal(err)
 	}
 	if _, err := one.Call(t.Context(), 2, 99, false, nil); err == nil || !strings.Contains(err.Error(), "service 99 is not ready") {
@@ -154,8 +154,8 @@ func TestRefusals(t *testing.T) {
 	b.note(4, one.listener.Addr().String())
 	for node, want := range map[int32]string{
 		2: `node 1 belongs to cluster "c", node 2 to cluster "other"`,
-		3: "the two nodes do not belong to one cluster yet",
-		4: "node 4 is wanted at this address, which is that of node 1",
+		3: "nodes are not in the same cluster yet",
+		4: "expected node 4 at this address, found node 1",
 		5: "node 5 has no address",
 	} {
 		if _, err := one.Call(t.Context(), node, echo, false, []byte("x")); err == nil || !strings.Contains(err.Error(), want) {

@@ -100,11 +100,11 @@ func TestWhoIsNotLetIn(t *testing.T) {
 		one, two     *drawer
 		calls, hears string // expected in the logs of node 1 (the caller) and node 2
 	}{
-		"a certificate of another authority": {credentials(other, ca, other), member,
-			"this node's certificate is refused there, whose log says why: tls: unknown certificate authority", "certificate of CN=node is refused: x509: certificate signed by unknown authority"},
-		"an authority that is not known": {credentials(ca, other), member, "certificate of CN=node is refused: x509: certificate signed by unknown authority", "this node's certificate is refused there"},
-		"without TLS to TLS":             {nil, member, "other nodes are let in by TLS alone; set listener.security.protocol.map alike", "the other side speaks without TLS"},
-		"TLS to without TLS":             {member, nil, "it breaks off when TLS begins; if it speaks without, set listener.security.protocol.map alike", "these bytes look like TLS on a node-to-node listener (CONTROLLER)"},
+		"client certificate of another CA": {credentials(other, ca, other), member,
+			"peer rejected this node's certificate; see its log for the reason: tls: unknown certificate authority", "certificate of CN=node rejected: x509: certificate signed by unknown authority"},
+		"untrusted server CA": {credentials(ca, other), member, "certificate of CN=node rejected: x509: certificate signed by unknown authority", "peer rejected this node's certificate"},
+		"plaintext to TLS":    {nil, member, "listener requires TLS from other nodes; set the same listener.security.protocol.map", "peer does not use TLS"},
+		"TLS to plaintext":    {member, nil, "peer closed the connection during the TLS handshake; if it does not use TLS, set the same listener.security.protocol.map", "received what looks like TLS on a node-to-node listener (CONTROLLER)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			one, two := pair(t, test.one, test.two)
@@ -152,7 +152,7 @@ func TestStrangersWithoutCertificate(t *testing.T) {
 		}
 	}
 	node.stop()
-	for _, want := range []string{"client didn't provide a certificate", "the certificate of CN=old holds from "} {
+	for _, want := range []string{"client didn't provide a certificate", "certificate of CN=old has expired"} {
 		if !strings.Contains(node.log.String(), want) {
 			t.Errorf("the log does not say %q:\n%s", want, node.log)
 		}

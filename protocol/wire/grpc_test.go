@@ -17,12 +17,12 @@ func TestGRPCClientsAreToldWhatToUse(t *testing.T) {
 			t.Run(name+" on "+string(speaks), func(t *testing.T) {
 				d := open(t, Options{Speaks: speaks, Ports: map[Protocol]int{HTTP: 8080, GRPC: 8081}}, echo)
 				status := call(t, scheme+"://"+d.Addr().String())
-				const advice = "gRPC clients are served at port 8081"
+				const advice = "gRPC clients must use port 8081"
 				if status.Get("Grpc-Status") != "12" || status.Get("Grpc-Message") != advice {
 					t.Errorf("the call was answered %q", status)
 				}
 				bubble.Eventually(t, func() bool { return d.Connections() == 0 })
-				if want := "these bytes look like gRPC on a " + string(speaks) + " listener (TEST); " + advice; !strings.Contains(d.log.String(), want) {
+				if want := "received what looks like gRPC on a " + string(speaks) + " listener (TEST); " + advice; !strings.Contains(d.log.String(), want) {
 					t.Errorf("log says %s", d.log)
 				}
 			})

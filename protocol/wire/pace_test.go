@@ -25,7 +25,7 @@ func TestPacer(t *testing.T) {
 		"a disk that stalls":     {2, true, 3 * paceReading, large, 3 * paceReading},
 		"a log that has stopped": {2, true, 0, large, paceServing},
 		"stalled clients":        {2, false, 0, large, paceReading},
-		"a crowd of them":        {1000, false, 0, large, pacePatience},
+		"many stalled clients":   {1000, false, 0, large, pacePatience},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

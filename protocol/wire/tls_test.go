@@ -40,7 +40,7 @@ func (s shown) server(asks tls.ClientAuthType) *TLSOptions {
 		},
 		Principal: func(c *x509.Certificate) (string, error) {
 			if c.Subject.CommonName == "mallory" {
-				return "", errors.New("nobody knows mallory")
+				return "", errors.New("unknown user mallory")
 			}
 			return "User:" + c.Subject.CommonName, nil
 		},
@@ -104,13 +104,13 @@ func TestWhoClientsAre(t *testing.T) {
 		shows []tls.Certificate
 		want  string // the principal, or the expected log text
 	}{
-		{"none is asked for", tls.NoClientCert, []tls.Certificate{alice.own}, Anonymous},
-		{"none is needed", tls.VerifyClientCertIfGiven, nil, Anonymous},
-		{"one is shown", tls.VerifyClientCertIfGiven, []tls.Certificate{alice.own}, "User:alice"},
-		{"one is needed", tls.RequireAndVerifyClientCert, []tls.Certificate{alice.own}, "User:alice"},
-		{"one is missing", tls.RequireAndVerifyClientCert, nil, "client didn't provide a certificate"},
-		{"of another authority", tls.RequireAndVerifyClientCert, []tls.Certificate{stranger.own}, "the client's certificate, of CN=alice, is refused"},
-		{"a name that no rule fits", tls.RequireAndVerifyClientCert, []tls.Certificate{mallory.own}, "nobody knows mallory"},
+		{"not requested", tls.NoClientCert, []tls.Certificate{alice.own}, Anonymous},
+		{"optional and absent", tls.VerifyClientCertIfGiven, nil, Anonymous},
+		{"optional and present", tls.VerifyClientCertIfGiven, []tls.Certificate{alice.own}, "User:alice"},
+		{"required and present", tls.RequireAndVerifyClientCert, []tls.Certificate{alice.own}, "User:alice"},
+		{"required and absent", tls.RequireAndVerifyClientCert, nil, "client didn't provide a certificate"},
+		{"untrusted CA", tls.RequireAndVerifyClientCert, []tls.Certificate{stranger.own}, "client certificate of CN=alice rejected"},
+		{"no principal mapping", tls.RequireAndVerifyClientCert, []tls.Certificate{mallory.own}, "unknown user mallory"},
 	} {
 		t.Run(test.what, func(t *testing.T) {
 			d := open(t, Options{TLS: node.server(test.asks)}, name)
@@ -152,13 +152,13 @@ func TestWithAndWithoutTLS(t *testing.T) {
 		dial    func(*testing.T, door) (net.Conn, error)
 		want    string // expected log text; empty if the client is served
 	}{
-		{"plain at TLS", Options{Speaks: Kafka, TLS: secured}, plain, "a client speaks without TLS, and listener TEST takes none: set the client to security.protocol=SSL"},
-		{"TLS at plain", Options{Speaks: Kafka, TLSAdvice: "do without"}, byTLS, "these bytes look like TLS on a Kafka listener (TEST); do without"},
+		{"plain at TLS", Options{Speaks: Kafka, TLS: secured}, plain, "plaintext client on listener TEST, which requires TLS: configure the client with security.protocol=SSL"},
+		{"TLS at plain", Options{Speaks: Kafka, TLSAdvice: "disable TLS"}, byTLS, "received what looks like TLS on a Kafka listener (TEST); disable TLS"},
 		{"plain at both", Options{Speaks: Kafka, TLS: &both}, plain, ""},
 		{"TLS at both", Options{Speaks: Kafka, TLS: &both}, byTLS, ""},
-		{"an authority that the client does not know", Options{TLS: secured}, func(t *testing.T, d door) (net.Conn, error) {
+		{"client does not trust the CA", Options{TLS: secured}, func(t *testing.T, d door) (net.Conn, error) {
 			return dialTLS(t, d, &tls.Config{RootCAs: x509.NewCertPool()})
-		}, "the client refuses this node's certificate"},
+		}, "client rejected this node's certificate"},
 	} {
 		t.Run(test.what, func(t *testing.T) {
 			d := open(t, test.options, echo)
@@ -184,7 +184,7 @@ func TestWithAndWithoutTLS(t *testing.T) {
 	d := open(t, Options{Speaks: Kafka, TLS: secured}, echo)
 	browser := d.dial(t)
 	mustWrite(t, browser, []byte("GET / HTTP/1.1\r\n\r\n"))
-	if got := mustBeCut(t, browser); !strings.Contains(got, "400 Bad Request") || !strings.Contains(got, "speaks without TLS") {
+	if got := mustBeCut(t, browser); !strings.Contains(got, "400 Bad Request") || !strings.Contains(got, "requires TLS") {
 		t.Errorf("a browser is told %q", got)
 	}
 }

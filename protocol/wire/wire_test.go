@@ -146,10 +146,10 @@ func TestStrangersAreToldWhereToGo(t *testing.T) {
 		bytes  []byte
 		want   string
 	}{
-		"http on kafka":     {Kafka, []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), "these bytes look like HTTP on a Kafka listener (TEST); try port 8080"},
-		"tls on kafka":      {Kafka, []byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0, 1, 0xfc, 3, 3, 0}, "these bytes look like TLS on a Kafka listener (TEST)"},
-		"rocketmq on kafka": {Kafka, append([]byte{0, 0, 0, 100, 0, 0, 0, 96}, `{"code":105,"flag":0}`...), "these bytes look like RocketMQ on a Kafka listener (TEST); try port 10911"},
-		"kafka on rocketmq": {RocketMQ, []byte{0, 0, 0, 20, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4}, "these bytes look like Kafka on a RocketMQ listener (TEST); try port 9092"},
+		"http on kafka":     {Kafka, []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), "received what looks like HTTP on a Kafka listener (TEST); try port 8080"},
+		"tls on kafka":      {Kafka, []byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0, 1, 0xfc, 3, 3, 0}, "received what looks like TLS on a Kafka listener (TEST)"},
+		"rocketmq on kafka": {Kafka, append([]byte{0, 0, 0, 100, 0, 0, 0, 96}, `{"code":105,"flag":0}`...), "received what looks like RocketMQ on a Kafka listener (TEST); try port 10911"},
+		"kafka on rocketmq": {RocketMQ, []byte{0, 0, 0, 20, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4}, "received what looks like Kafka on a RocketMQ listener (TEST); try port 9092"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := open(t, Options{Speaks: tc.speaks, Ports: map[Protocol]int{HTTP: 8080, Kafka: 9092, RocketMQ: 10911}}, echo)
@@ -217,7 +217,7 @@ func TestLimitsOnConnections(t *testing.T) {
 				mustRead(t, c, 6)
 			}
 			mustBeCut(t, d.dial(t))
-			bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "connection refused") })
+			bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "connection rejected") })
 			_ = a.Close()
 			bubble.Eventually(t, func() bool { return d.Connections() == 1 })
 			c := d.dial(t)
