@@ -23,7 +23,7 @@ func TestThen(t *testing.T) {
 		for name, c := range map[string]struct {
 			command Command
 			stored  bool
-		}{"after": {set("a", "1"), true}, "before": {lazy, true}, "refused": {Command{}, false}} {
+		}{"after": {set("a", "1"), true}, "before": {lazy, true}, "rejected": {Command{}, false}} {
 			var told []bool
 			ticket := l.Propose(c.command)
 			synctest.Wait()

@@ -112,7 +112,7 @@ func (w *simWorld) propose(l *Log, key simKey, body []byte) (*simAttempt, *Ticke
 		select {
 		case <-t.Done():
 		case <-w.over:
-			w.violate("attempt %d of command %v was never answered", a.command.attempt, key)
+			w.violate("attempt %d of command %v never completed", a.command.attempt, key)
 			return
 		}
 		switch {
@@ -214,7 +214,7 @@ func (w *simWorld) readOnce(ctx context.Context, n *simNode, l *Log, patience ti
 	}
 	w.reads.Add(1)
 	if got := l.Applied(); got < want {
-		w.violate("%s grants a read at entry %d, entry %d was applied before it was asked", n, got, want)
+		w.violate("%s grants a read at entry %d, entry %d was applied before the request", n, got, want)
 	}
 }
 

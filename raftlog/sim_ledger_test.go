@@ -98,14 +98,14 @@ func (l *simLedger) checkAnswer(a *simAttempt) {
 	switch a.answer {
 	case simNotStored:
 		if stored {
-			l.violate("attempt %d of command %v was answered %q and is stored at %d", a.command.attempt, a.command.simKey, a.err, at)
+			l.violate("attempt %d of command %v failed with %q but is stored at %d", a.command.attempt, a.command.simKey, a.err, at)
 		}
 	case simStored:
 		if !stored || at != a.result.At {
-			l.violate("attempt %d of command %v was told index %d and is stored at %d", a.command.attempt, a.command.simKey, a.result.At, at)
+			l.violate("attempt %d of command %v got index %d but is stored at %d", a.command.attempt, a.command.simKey, a.result.At, at)
 		}
 		if l.effects[a.command.simKey] != a.result.First {
-			l.violate("command %v was told index %d and was applied at %d", a.command.simKey, a.result.First, l.effects[a.command.simKey])
+			l.violate("command %v got index %d but was applied at %d", a.command.simKey, a.result.First, l.effects[a.command.simKey])
 		}
 		if a.result.At < a.after {
 			l.violate("attempt %d is stored at %d, before %d, which was acknowledged before it was proposed",
@@ -137,12 +137,12 @@ func (l *simLedger) applied(by ReplicaID, e *Entry, outcomes []simOutcome) {
 // enter records a command of an entry that is applied for the first time on any replica. The caller must hold mu.
 func (l *simLedger) enter(index Index, o simOutcome) {
 	if o.err != nil {
-		l.violate("entry %d holds a command that nobody proposed: %v", index, o.err)
+		l.violate("entry %d holds a command that no client proposed: %v", index, o.err)
 		return
 	}
 	c := o.command
 	if l.attempts[c.attempt] == nil || l.attempts[c.attempt].command != c {
-		l.violate("entry %d holds attempt %d of command %v, which nobody made", index, c.attempt, c.simKey)
+		l.violate("entry %d holds attempt %d of command %v, which no client made", index, c.attempt, c.simKey)
 	}
 	if at, twice := l.stored[c.attempt]; twice {
 		l.violate("attempt %d of command %v is stored at %d and at %d", c.attempt, c.simKey, at, index)

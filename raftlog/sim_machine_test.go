@@ -250,10 +250,10 @@ func (m *simMachine) SegmentClosed(s SegmentInfo) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if s.Sequence <= m.closed {
-		m.ledger.violate("replica %d is told of closed segment %d after %d", m.replica, s.Sequence, m.closed)
+		m.ledger.violate("replica %d was notified of closed segment %d after %d", m.replica, s.Sequence, m.closed)
 	}
 	if s.Last > 0 && s.Last >= s.First && !s.Closed {
-		m.ledger.violate("replica %d is told that segment %d is closed, which is open", m.replica, s.Sequence)
+		m.ledger.violate("replica %d was notified that segment %d is closed, but it is open", m.replica, s.Sequence)
 	}
 	m.closed = s.Sequence
 }

@@ -205,7 +205,7 @@ func (n *simNetwork) deliver(from *simNode, to ReplicaID, frame []byte, where *m
 	n.mu.Unlock()
 	err := l.Step(frame, where)
 	if (err != nil) != damaged {
-		n.w.violate("replica %d gets a message (damaged: %t) and answers %v", to, damaged, err)
+		n.w.violate("replica %d received a message (corrupt: %t) and returned %v", to, damaged, err)
 	}
 }
 

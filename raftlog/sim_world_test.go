@@ -331,7 +331,7 @@ func (w *simWorld) unsettled() string {
 	}
 	leader, log := w.leader()
 	if log == nil {
-		return "nobody leads"
+		return "no leader"
 	}
 	want := log.Status()
 	if !want.Serving || want.Applied != want.Commit || want.Applied != want.Last {

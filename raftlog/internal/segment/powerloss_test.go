@@ -108,7 +108,7 @@ func everyHistory(yield func(string, func(*ledger) error) bool) {
 	}
 }
 
-const directly = ", directly"
+const directly = ", direct I/O"
 
 // diskOptions enables zero-filling, which adds file operations, for some histories.
 func diskOptions(name string, fs vfs.FS) Options {

@@ -129,7 +129,7 @@ func (s *script) open(a args) error {
 	if rec.TornBytes > 0 {
 		fmt.Fprintf(&s.out, ", cut %d bytes at %d of %s", rec.TornBytes, rec.TornOffset, path.Base(rec.TornFile))
 	}
-	fmt.Fprintf(&s.out, ", clean %v, whole %v\n", rec.CleanStop, rec.Whole(s.o.BootID))
+	fmt.Fprintf(&s.out, ", clean %v, complete %v\n", rec.CleanStop, rec.Whole(s.o.BootID))
 	return nil
 }
 
@@ -242,7 +242,7 @@ func (s *script) dump(a args) error {
 		s.out.WriteByte('\n')
 		return nil
 	})
-	fmt.Fprintf(&s.out, "%5d end: %s; torn %d, damaged %v; first %d after term %d, previous %d to %d at %d\n",
+	fmt.Fprintf(&s.out, "%5d end: %s; torn %d, corrupt %v; first %d after term %d, previous %d to %d at %d\n",
 		stop.Offset, stop.Why, stop.Torn, stop.Damaged, h.First, h.TermBefore, h.PreviousSequence, h.PreviousLast, h.PreviousEnd)
 	return err
 }
