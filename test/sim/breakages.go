@@ -9,9 +9,9 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// What follows takes away one of the things on which the promises of a cluster rest. A simulation with it must fail.
+// This file injects bugs that break a guarantee of the cluster. A simulation with one of them must fail.
 
-// hasty is a disk on which the group commit of shards' logs does not reach the medium.
+// noSyncDisk is a disk that ignores the group commit syncs of shard logs.
 type hasty struct{ *vfs.Fault }
 
 func (h hasty) Create(name string) (vfs.File, error) { return unsynced(name)(h.Fault.Create(name)) }
@@ -31,10 +31,10 @@ func unsynced(name string) func(vfs.File, error) (vfs.File, error) {
 	}
 }
 
-// SyncData is what a group commit calls.
+// SyncData, which a group commit calls, does nothing.
 func (hastyFile) SyncData() error { return nil }
 
-// copyTree replaces a directory by that of another disk.
+// copyTree replaces a directory with the same directory from another disk.
 func copyTree(to, from vfs.FS, dir string) error {
 	if err := errors.Join(to.RemoveAll(dir), to.MkdirAll(dir)); err != nil {
 		return err
@@ -58,7 +58,7 @@ func copyFile(to, from vfs.FS, name string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = source.Close() }() // it was only read
+	defer func() { _ = source.Close() }() // read-only
 	size, err := source.Size()
 	if err != nil {
 		return err

@@ -9,18 +9,18 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// clients are all that use the cluster. Each has a machine and a goroutine of its own.
+// clients are all clients of the cluster. Each has its own machine and goroutine.
 type clients struct {
 	w       *World
 	admin   *kafka
-	closing chan struct{} // closed when they should finish what they have begun
+	closing chan struct{} // closed when clients should finish their current work
 	running sync.WaitGroup
 	table   *table
 	ledger  *ledger
 	tasks   *tasks
 
 	mu      sync.Mutex
-	awaited map[history.Record]bool // guarded by mu; what was promised and comes later, or has come
+	awaited map[history.Record]bool // guarded by mu; delayed records that the audit has not found yet
 }
 
 func newClients(w *World) *clients {
@@ -31,11 +31,11 @@ func newClients(w *World) *clients {
 
 // prepare waits until the cluster has the topics.
 func (c *clients) prepare() bool {
-	return c.insist("the topic can't be created", func() error { return c.admin.createTopic(c.w.profile.partitions) }) &&
+	return c.insist("topic creation failed", func() error { return c.admin.createTopic(c.w.profile.partitions) }) &&
 		c.table.prepare() && c.ledger.prepare() && c.tasks.prepare()
 }
 
-// insist tries until it works, or the cluster has had time enough.
+// retry retries until try succeeds or the recovery timeout expires.
 func (c *clients) insist(what string, try func() error) bool {
 	deadline := time.Now().Add(c.w.profile.patience)
 	for {
@@ -81,10 +81,10 @@ func (c *clients) start() {
 	c.tasks.start()
 }
 
-// over says that clients should not begin anything new.
+// over reports whether clients should stop starting new work.
 func (c *clients) over() bool { return isClosed(c.closing) || c.w.ctx.Err() != nil }
 
-// finish lets the clients end what they have begun.
+// finish waits for the clients to complete their current work.
 func (c *clients) finish() bool {
 	close(c.closing)
 	done := make(chan struct{})
@@ -95,20 +95,20 @@ func (c *clients) finish() bool {
 	select {
 	case <-done:
 	case <-time.After(c.w.profile.patience):
-		c.w.violate("the clients get no answers within %v, though all faults are over", c.w.profile.patience)
+		c.w.violate("clients did not finish within %v after all faults ended", c.w.profile.patience)
 	}
 	<-done
 	return c.w.ctx.Err() == nil
 }
 
-// await has the audit wait for a record that was promised for later.
+// await makes the audit wait for a record that will be delivered later.
 func (c *clients) await(r history.Record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awaited[r] = true
 }
 
-// come notes that the audit has found a record, and counts those that are still to come.
+// markFound records that the audit has found a record, and returns the number of records still missing.
 func (c *clients) come(r history.Record) (missing int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,8 +116,8 @@ func (c *clients) come(r history.Record) (missing int) {
 	return len(c.awaited)
 }
 
-// audit reads every queue from its first record to its end, and what was promised and has not come yet. What never comes is for the
-// judge.
+// audit reads every queue from start to end, and waits for delayed records. Records that never arrive are reported by
+// the history check.
 func (c *clients) audit() bool {
 	defer c.admin.close()
 	deadline := time.Now().Add(c.w.profile.patience)
@@ -143,11 +143,11 @@ func (c *clients) audit() bool {
 	}
 }
 
-// auditQueue reads a queue to its present end.
+// auditQueue reads a queue to its current end.
 func (c *clients) auditQueue(partition int32, next *int64) bool {
 	queue, end := queueName(partition), int64(0)
 	c.w.log("audit", history.Event{Verb: history.Look, Queue: queue})
-	if !c.insist("a queue's end can't be told", func() (err error) {
+	if !c.insist("reading a queue's end offset failed", func() (err error) {
 		end, err = c.admin.end(partition)
 		return err
 	}) {
@@ -155,7 +155,7 @@ func (c *clients) auditQueue(partition int32, next *int64) bool {
 	}
 	c.w.log("audit", history.Event{Verb: history.End, Queue: queue, Offset: end})
 	for *next < end {
-		if !c.insist("a queue can't be read", func() error {
+		if !c.insist("reading a queue failed", func() error {
 			records, err := c.admin.fetch(partition, *next)
 			for _, r := range records {
 				found := c.named(r.value)
@@ -164,7 +164,7 @@ func (c *clients) auditQueue(partition int32, next *int64) bool {
 				*next = r.offset + 1
 			}
 			if err == nil && len(records) == 0 {
-				return fmt.Errorf("%v has nothing at %d and ends at %d", queue, *next, end)
+				return fmt.Errorf("%v returned no records at offset %d, but ends at %d", queue, *next, end)
 			}
 			return err
 		}) {
@@ -174,11 +174,11 @@ func (c *clients) auditQueue(partition int32, next *int64) bool {
 	return true
 }
 
-// named is the record whose name a value is.
+// parseRecord parses a value into the record that it identifies.
 func (c *clients) named(value string) history.Record {
 	r, err := history.ParseRecord(value)
 	if err != nil {
-		c.w.violate("a record holds what nobody has sent: %q", value)
+		c.w.violate("found a record that no client sent: %q", value)
 	}
 	return r
 }
@@ -187,7 +187,7 @@ func queueName(partition int32) history.Queue {
 	return history.Queue{Topic: topic, Name: strconv.Itoa(int(partition))}
 }
 
-// log notes an event of a client.
+// log records a client event.
 func (w *World) log(client string, e history.Event) {
 	e.Client = client
 	w.history.Add(e)

@@ -10,33 +10,33 @@ import (
 	"time"
 )
 
-// window is how many bytes may be on their way in one direction before a writer has to wait.
+// window is the number of bytes in flight in one direction before a writer blocks.
 const window = 1 << 20
 
-// stream is one direction of a connection: bytes that are under way, and bytes that have arrived.
+// stream is one direction of a connection: bytes in flight, and bytes that have arrived.
 type stream struct {
 	n        *network
 	from, to hostID
 	back     *stream // the other direction
-	random   *chance // its own: nodes may close their connections in any order
+	random   *chance // per stream, because nodes may close their connections in any order
 
-	mu      sync.Mutex // guards all below; the network's may be held
+	mu      sync.Mutex // guards the fields below; may be taken under the network's lock
 	flying  []packet   // oldest first; a timer is set for the first
 	arrived []byte
 	size    int           // bytes in both
-	deaf    bool          // nobody is there any more to read
-	err     error         // what the reader gets when nothing is left
-	broken  error         // what the writer gets
+	deaf    bool          // the reader has closed its side
+	err     error         // returned to the reader once the buffer is empty
+	broken  error         // returned to the writer
 	changed chan struct{} // closed and replaced at every change
 }
 
-// packet is what one call of Write sent. An empty one is the end of the stream.
+// packet is the data of one Write. An empty packet ends the stream.
 type packet struct {
 	b   []byte
 	due time.Time
 }
 
-// newStreams are both directions between two machines.
+// newStreams returns both directions between two machines.
 func newStreams(n *network, a, b hostID, number int) (there, back *stream) {
 	there = &stream{n: n, from: a, to: b, changed: make(chan struct{}), random: newChance(n.seed, uint64(2*number))}
 	back = &stream{n: n, from: b, to: a, changed: make(chan struct{}), random: newChance(n.seed, uint64(2*number+1)), back: there}
@@ -44,16 +44,16 @@ func newStreams(n *network, a, b hostID, number int) (there, back *stream) {
 	return there, back
 }
 
-// latency is how long the next packet takes. Hardly two of them arrive in the same nanosecond.
+// latency returns the delay of the next packet. Two packets rarely arrive in the same nanosecond.
 func (s *stream) latency() time.Duration { return 20*time.Microsecond + s.random.below(s.n.slowest()) }
 
-// notify wakes whoever waits. It needs mu.
+// notify wakes all waiters. The caller must hold mu.
 func (s *stream) notify() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// reset ends the stream as if a machine had said that it knows no such connection.
+// reset ends the stream as a TCP reset would.
 func (s *stream) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,14 +61,14 @@ func (s *stream) reset() {
 	s.notify()
 }
 
-// leave ends the reader's part.
+// leave closes the read side.
 func (s *stream) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deaf, s.arrived = true, nil
 }
 
-// finish ends the writer's part. The other side hears of it if the writer's machine lives to say so.
+// finish closes the write side. The peer is notified only if the writer's machine is alive.
 func (s *stream) finish(alive bool, latency time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,7 +79,7 @@ func (s *stream) finish(alive bool, latency time.Duration) {
 	}
 }
 
-// send puts a packet on its way. It needs mu.
+// send queues a packet. The caller must hold mu.
 func (s *stream) send(b []byte, latency time.Duration) {
 	s.flying = append(s.flying, packet{b, time.Now().Add(latency)})
 	s.size += len(b)
@@ -88,7 +88,7 @@ func (s *stream) send(b []byte, latency time.Duration) {
 	}
 }
 
-// arrive takes in the first packet, unless it gets lost; then it comes again.
+// arrive delivers the first packet. If it is lost, it is retransmitted.
 func (s *stream) arrive() {
 	if known := s.take(s.n.arrives(s.from, s.to), retransmission+s.latency()); !known {
 		s.reset()
@@ -96,7 +96,7 @@ func (s *stream) arrive() {
 	}
 }
 
-// take returns false when the packet came to a machine that does not know the connection any more.
+// take returns false if the packet reached a machine that has closed the connection.
 func (s *stream) take(passes bool, again time.Duration) (known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +131,7 @@ type conn struct {
 
 	reading, writing deadline
 	closing          sync.Once
-	gone             chan struct{} // closed when why is set
+	gone             chan struct{} // closed when cause is set
 	why              error
 }
 
@@ -189,7 +189,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 }
 
-// wait returns when something has changed, or why it can't.
+// wait blocks until the stream changes, the connection closes, or the deadline passes.
 func (c *conn) wait(changed chan struct{}, d *deadline) error {
 	select {
 	case <-changed:
@@ -201,13 +201,13 @@ func (c *conn) wait(changed chan struct{}, d *deadline) error {
 	}
 }
 
-// Close sends what was written, and then the end.
+// Close sends the written data, followed by EOF.
 func (c *conn) Close() error {
 	c.end(net.ErrClosed, true)
 	return nil
 }
 
-// end closes the connection on this side. The other one hears of it if this machine lives to say so.
+// end closes this side of the connection. The peer is notified only if this machine is alive.
 func (c *conn) end(why error, alive bool) {
 	c.closing.Do(func() {
 		c.why = why
@@ -237,7 +237,7 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// deadline closes a channel when its time has come. The zero value never does.
+// deadline closes a channel when it expires. The zero value never expires.
 type deadline struct {
 	mu     sync.Mutex
 	timer  *time.Timer
@@ -257,7 +257,7 @@ func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timer != nil && !d.timer.Stop() || isClosed(d.passed) {
-		d.passed = nil // the old one was due
+		d.passed = nil // the previous deadline expired
 	}
 	d.timer = nil
 	if d.passed == nil {

@@ -10,13 +10,13 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// consumer reads queues from where its group has arrived, commits, forgets everything, and begins again.
+// consumer repeatedly reads a queue from its group's committed offset and commits, keeping no state in between.
 type consumer struct {
 	c           *clients
 	kafka       *kafka
 	name, group string
-	coordinator string      // address; "": not known
-	membership  *membership // nil: the group has no members, and whoever likes commits for it
+	coordinator string      // address; empty if unknown
+	membership  *membership // nil for a group without members, where any client may commit
 }
 
 func newConsumer(c *clients, number int, group string) *consumer {
@@ -38,7 +38,7 @@ func (c *consumer) run() {
 	}
 }
 
-// visit reads on in one queue.
+// visit consumes from one queue.
 func (c *consumer) visit(partition int32) {
 	w, queue := c.c.w, queueName(partition)
 	w.log(c.name, history.Event{Verb: history.Ask, Group: c.group, Queue: queue})
@@ -59,9 +59,9 @@ func (c *consumer) visit(partition int32) {
 			next = r.offset + 1
 		}
 	}
-	if c.membership.isOld() { // no commit, as far as the judge is concerned
+	if c.membership.isOld() { // not recorded as a commit in the history
 		if c.commit(partition, next) == nil {
-			w.violate("%s commits in generation %d of group %s, after generation %d had begun", c.name, c.membership.generation, c.group, c.membership.rebalances.known())
+			w.violate("%s committed in generation %d of group %s after generation %d had begun", c.name, c.membership.generation, c.group, c.membership.rebalances.known())
 		}
 		return
 	}
@@ -75,7 +75,7 @@ func (c *consumer) visit(partition int32) {
 	}
 }
 
-// ask sends a request to the group's coordinator.
+// request sends a request to the group's coordinator.
 func (c *consumer) ask(r kmsg.Request) (kmsg.Response, error) {
 	if c.coordinator == "" {
 		address, err := c.kafka.coordinator(ofGroups, c.group)

@@ -16,35 +16,38 @@ import (
 const (
 	consumerSession  = 5 * time.Second
 	consumerInterval = 300 * time.Millisecond
-	// consumerRebalance is how long a member may take to give partitions up: longer than anybody is silent, so that only silence ends a session.
+	// consumerRebalance is the time that a member may take to revoke partitions. It exceeds any outage, so that only
+	// missed heartbeats end a session.
 	consumerRebalance = time.Minute
-	// consumerLease is for how long a member can be sure of what it has, after a heartbeat. A coordinator that was replaced may not know it yet.
+	// consumerLease is how long after a heartbeat a member can be sure of its assignment. A replaced coordinator may
+	// not know of its replacement yet.
 	consumerLease = consumerSession - staleness
 )
 
-// division is what the members of a group of the consumer protocol (KIP-848) know together: who has which partition.
+// ownership tracks which member owns which partition in a group of the consumer protocol (KIP-848), as seen by the
+// members.
 type division struct {
 	c     *clients
 	group string
 
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards the fields below
 	claims   map[int32]claim
-	quiet    bool // the faults were over, and each partition had a member
+	quiet    bool // every partition had an owner after the faults ended
 	deadline time.Time
 }
 
-// claim is a partition that a member has, as the member sees it.
+// claim is a member's ownership of a partition, as seen by that member.
 type claim struct {
 	member string
-	since  time.Time // when it was told
-	until  time.Time // when it can't be sure any more
+	since  time.Time // when it received the assignment
+	until  time.Time // when its certainty expires
 }
 
 func newDivision(c *clients, group string) *division {
 	return &division{c: c, group: group, claims: map[int32]claim{}}
 }
 
-// renew notes what a member has after a heartbeat that it sent at a time.
+// renew records a member's partitions after a heartbeat sent at the given time.
 func (d *division) renew(member string, partitions []int32, sent time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -52,8 +55,8 @@ func (d *division) renew(member string, partitions []int32, sent time.Time) {
 	for _, p := range partitions {
 		had := d.claims[p]
 		if had.member != member {
-			if had.until.After(now) && w.profile.clockError == 0 { // sessions are measured by clocks
-				w.violate("%s is given partition %d, which %s still has", member, p, had.member)
+			if had.until.After(now) && w.profile.clockError == 0 { // sessions depend on clocks
+				w.violate("%s was assigned partition %d, which %s still owns", member, p, had.member)
 			}
 			had = claim{member: member, since: now}
 		}
@@ -62,7 +65,7 @@ func (d *division) renew(member string, partitions []int32, sent time.Time) {
 	}
 }
 
-// release notes that a member does not use partitions any more.
+// release records that a member has stopped using partitions.
 func (d *division) release(member string, partitions []int32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -73,16 +76,16 @@ func (d *division) release(member string, partitions []int32) {
 	}
 }
 
-// committed judges a commit that a member has begun at a time.
+// committed checks a commit that a member started at the given time.
 func (d *division) committed(member string, partition int32, began time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if has := d.claims[partition]; has.member != "" && has.member != member && has.since.Before(began) {
-		d.c.w.violate("%s commits on partition %d, which %s was given before", member, partition, has.member)
+		d.c.w.violate("%s committed on partition %d, which was already assigned to %s", member, partition, has.member)
 	}
 }
 
-// settled says that the group has nothing more to do. When the faults are over, each partition must get a member first.
+// settled reports whether the group is done. After the faults, every partition must first get an owner.
 func (d *division) settled() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -98,7 +101,7 @@ func (d *division) settled() bool {
 			continue
 		}
 		if now.After(d.deadline) {
-			w.violate("no member of group %s has partition %d, though all faults are over", d.group, p)
+			w.violate("no member of group %s owns partition %d after all faults ended", d.group, p)
 		}
 		return false
 	}
@@ -110,11 +113,11 @@ func (d *division) settled() bool {
 type consumerMember struct {
 	*consumer
 	division *division
-	work     func(partition int32) // what it does with the records of a partition
+	work     func(partition int32) // processes the records of a partition
 	lives    int
 	topicID  [16]byte
 	owned    []int32
-	silent   bool // the coordinator knows all that there is to say
+	silent   bool // the coordinator is up to date, so heartbeats omit optional fields
 }
 
 func newConsumerMember(c *clients, number int, d *division) *consumerMember {
@@ -124,14 +127,14 @@ func newConsumerMember(c *clients, number int, d *division) *consumerMember {
 	return m
 }
 
-// rename makes a new member of it.
+// rename restarts the member with a new id.
 func (m *consumerMember) rename() {
 	m.lose()
 	m.lives++
 	m.membership.id = fmt.Sprintf("%s-%d", m.name, m.lives)
 }
 
-// lose gives up all partitions and begins anew.
+// lose drops all partitions and rejoins.
 func (m *consumerMember) lose() {
 	m.division.release(m.membership.id, m.owned)
 	m.membership.generation, m.owned, m.silent = 0, nil, false
@@ -155,7 +158,7 @@ func (m *consumerMember) run() {
 			case 0:
 				m.leave()
 			case 1:
-				m.rename() // it dies, and is another one when it comes back
+				m.rename() // it crashes and returns as a new member
 			}
 		}
 		m.c.w.sleep(time.Duration(rng.Int64N(int64(consumerInterval))))
@@ -171,14 +174,14 @@ func (m *consumerMember) failed(err error) {
 }
 
 func (m *consumerMember) leave() {
-	m.division.release(m.membership.id, m.owned) // before another one can have them
+	m.division.release(m.membership.id, m.owned) // before another member can get them
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group, m.membership.id, -1
-	_, _ = m.ask(r) // the group will miss it anyway
+	_, _ = m.ask(r) // otherwise the session times out
 	m.rename()
 }
 
-// heartbeat says what the member has, if the coordinator may not know it, and hears what it shall have.
+// heartbeat reports the member's partitions, if the coordinator may not know them, and receives its assignment.
 func (m *consumerMember) heartbeat() error {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group, m.membership.id, m.membership.generation
@@ -208,7 +211,8 @@ func (m *consumerMember) heartbeat() error {
 	return nil
 }
 
-// take goes over to another assignment. What the member loses it uses for a little longer, and says then that it does not.
+// take switches to a new assignment. The member keeps using revoked partitions for a short time before it reports their
+// release.
 func (m *consumerMember) take(assignment *kmsg.ConsumerGroupHeartbeatResponseAssignment, sent time.Time) {
 	var target []int32
 	for _, t := range assignment.Topics {

@@ -20,18 +20,18 @@ const (
 	bulkColdKeys = 16
 	bulkHotKeys  = 4
 	bulkUpdates  = 96
-	// diskHeadroom is what ordinary writes may add to a disk that is under pressure.
+	// diskHeadroom is the space left for ordinary writes on a disk under pressure.
 	diskHeadroom = 768 << 10
-	// diskReserve exceeds a segment: those that were written while the disk was large must still be packed.
+	// diskReserve exceeds a segment, because segments written while the disk was large must still be packed.
 	diskReserve = 4 << 20
 
 	largeDisk = 1 << 40
 )
 
-// diskBytes is the size of the machine's disk. Unlike other faults, it outlasts restarts and calm.
+// diskBytes is the size of the machine's disk. Unlike other faults, it persists across restarts and calm.
 func (n *node) diskBytes() int64 { return cmp.Or(n.capacity.Load(), largeDisk) }
 
-// resizeDisk sets that size; 0 makes the disk large again.
+// resizeDisk sets the disk size; 0 makes the disk large again.
 func (n *node) resizeDisk(bytes int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -52,8 +52,8 @@ func (n *node) usedBytes() int64 {
 	return int64(total - free)
 }
 
-// shrinkDisks leaves the nodes headroom bytes and their reserve. Before that the disks
-// are full for one measurement, so that the nodes release their preallocated space.
+// shrinkDisks leaves each node headroom bytes plus its reserve. First it makes the disks full for one measurement, so
+// that the nodes release their preallocated space.
 func (w *World) shrinkDisks(nodes []*node, headroom int64) {
 	for _, n := range nodes {
 		n.resizeDisk(n.usedBytes() / 2)
@@ -61,7 +61,7 @@ func (w *World) shrinkDisks(nodes []*node, headroom int64) {
 	w.sleep(1100 * time.Millisecond)
 	for _, n := range nodes {
 		size, used := int64(0), n.usedBytes()
-		if used > 0 && n.serves() { // a node that is starting may have its data still to copy
+		if used > 0 && n.serves() { // a starting node may still have to copy its data
 			size = used + headroom + diskReserve
 		}
 		n.resizeDisk(size)
@@ -69,9 +69,9 @@ func (w *World) shrinkDisks(nodes []*node, headroom int64) {
 	}
 }
 
-// pressDisks makes the disks small for some seconds and fills them with a compacted topic, while other faults go on.
-// No node may exit. Writes may stay rejected, because the records of the other clients are kept and may fill the
-// disks for good; outgrowDisks checks recovery. It happens once in a simulation.
+// pressDisks shrinks the disks for a few seconds and fills them with a compacted topic, while other faults continue. No
+// node may exit. Writes may stay rejected, because the other clients' records are retained and may fill the disks
+// permanently; outgrowDisks checks recovery. It runs at most once per simulation.
 func (w *World) pressDisks(*rand.Rand) {
 	if w.bulk != nil {
 		return
@@ -118,7 +118,7 @@ var compactPolicy = [2]string{"cleanup.policy", "compact"}
 type bulkWriter struct {
 	kafka    *kafka
 	newest   map[string]int // by key: the number of the last value that was acknowledged
-	repeated map[int]bool   // values of which a request failed
+	repeated map[int]bool   // values for which a request failed
 	sent     int
 }
 
@@ -150,7 +150,7 @@ func (b *bulkWriter) create(settings ...[2]string) bool {
 	return b.retry("the creation", func() error { return b.kafka.createTopic(1, settings...) })
 }
 
-// batch makes the next value of a key.
+// batch returns a batch with the next value of a key.
 func (b *bulkWriter) batch(key string) message.Batch {
 	b.sent++
 	value := make([]byte, bulkValueBytes)
@@ -159,7 +159,7 @@ func (b *bulkWriter) batch(key string) message.Batch {
 	return message.Build([]message.Record{record}, message.BuildOptions{})
 }
 
-// write stores count values, going round a number of keys.
+// write stores count values, cycling through the given number of keys.
 func (b *bulkWriter) write(prefix string, keys, count int) bool {
 	for i := range count {
 		key := fmt.Sprintf("%s-%d", prefix, i%keys)
@@ -177,8 +177,8 @@ func (b *bulkWriter) write(prefix string, keys, count int) bool {
 	return true
 }
 
-// verify reads the topic and expects the newest value of each key, or one that was sent again: a request that timed
-// out may be stored after its successors.
+// verify reads the topic and expects the newest value of each key, or a retried one: a request that timed out may be
+// stored after its successors.
 func (b *bulkWriter) verify() bool {
 	var end, next int64
 	read := map[string]int{}
@@ -192,7 +192,7 @@ func (b *bulkWriter) verify() bool {
 			for _, r := range records {
 				key, rest, _ := strings.Cut(r.value, " ")
 				var number int
-				_, _ = fmt.Sscanf(rest[:min(len(rest), 20)], "%d", &number) // a tombstone has none
+				_, _ = fmt.Sscanf(rest[:min(len(rest), 20)], "%d", &number) // a tombstone has no number
 				read[key], next = number, r.offset+1
 			}
 			return err

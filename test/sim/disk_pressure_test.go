@@ -32,7 +32,7 @@ func diskScenario(t *testing.T, nodes int, steps func(w *World)) {
 	})
 }
 
-// flood writes new keys until writes have been rejected for some seconds, and returns the number of those accepted.
+// flood writes new keys until writes have been rejected for a few seconds, and returns the number accepted.
 func (b *bulkWriter) flood() (accepted int) {
 	w := b.kafka.w
 	for rejected := 0; rejected < 8 && w.ctx.Err() == nil; {
@@ -78,7 +78,7 @@ func (b *bulkWriter) deleteKeys() bool {
 // awaitInSync waits until a write is on every replica of the topic.
 func (b *bulkWriter) awaitInSync() bool {
 	b.write("probe", 1, 1)
-	b.kafka.w.sleep(15 * time.Second) // a replica that lags has left the in-sync set by then
+	b.kafka.w.sleep(15 * time.Second) // a lagging replica has left the in-sync set by then
 	return b.retry("replication", func() error {
 		r := kmsg.NewPtrMetadataRequest()
 		r.Version, r.Topics = 9, []kmsg.MetadataRequestTopic{{Topic: &b.kafka.topic}}
@@ -102,7 +102,7 @@ func (w *World) expectEvent(text string) {
 	}
 }
 
-// Live keys take half of the disk, and all of them are overwritten again and again.
+// Live keys take half of the disk, and all of them are overwritten repeatedly.
 func TestCompactionKeepsSmallDisksWritable(t *testing.T) {
 	diskScenario(t, 3, func(w *World) {
 		b := w.newBulkWriter(bulkTopic, 1)
@@ -129,8 +129,8 @@ func TestTombstonesFreeFullDisk(t *testing.T) {
 	}
 }
 
-// Many producers fill the disks faster than they are polled. If only a majority of the disks is small, the leader has
-// to stop for its followers, or the deletion could not commit.
+// Many producers fill the disks faster than free space is polled. If only a majority of the disks is small, the leader
+// must stop accepting writes for its followers' sake, or the deletion could not commit.
 func TestBurstIsRejectedAndDeletionRecovers(t *testing.T) {
 	for _, small := range []int{3, 2} {
 		t.Run(fmt.Sprint(small, " small disks"), func(t *testing.T) {
@@ -198,7 +198,7 @@ func TestFollowerWithSmallDiskCatchesUp(t *testing.T) {
 	}
 }
 
-// Another program takes every free byte, and takes whatever the nodes release as well.
+// Another program takes every free byte, including any space that the nodes release.
 func TestNodesSurviveAndStartOnExhaustedDisks(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -234,7 +234,7 @@ func TestNodesSurviveAndStartOnExhaustedDisks(t *testing.T) {
 	}
 }
 
-var pressureSeeds = flag.Uint64("sim.pressure", 1, "how many seeds TestSimDiskPressure runs")
+var pressureSeeds = flag.Uint64("sim.pressure", 1, "number of seeds that TestSimDiskPressure runs")
 
 // TestSimDiskPressure runs the usual clients on small disks, through crashes and disks that other programs fill.
 func TestSimDiskPressure(t *testing.T) {

@@ -1,49 +1,55 @@
-// Package sim runs whole nodes in one process, on virtual time, while a seed decides what befalls them. A node is what the binary
-// runs (package broker): the metadata quorum, replicated shards, both fronts. Its disk forgets and fails (internal/vfs), its network is
-// the one of this package, its clock is the bubble's (testing/synctest) and may be wrong.
+// Package sim is a deterministic simulation that runs whole nodes in one process, on virtual time, with faults chosen
+// by a seed. A node is the same as in the binary (package broker): the metadata quorum, replicated shards and both
+// fronts. Its disk loses data and fails (internal/vfs), its network is simulated by this package, and its clock is
+// virtual (testing/synctest) and may be skewed.
 //
-//	make sim SEEDS=2000          many seeds
-//	make sim-seed SEED=17        one of them again, with everything that happened
+//	make sim SEEDS=2000          run many seeds
+//	make sim-seed SEED=17        replay one seed and print all events
 //
-// # What a simulation does
+// # Phases
 //
-// A [World] starts the nodes, has clients write and read through both protocols, and does harm to both until its time is over. Meanwhile
-// an operator lets further machines join, drains and removes one, cancels drains, reassigns shards, and changes who votes in the
-// metadata quorum. Simulations with an even seed have three racks. Then all faults end,
-// every node must serve again, and an audit reads all queues. Clients log what they did; package history judges it.
+// A [World] starts the nodes, runs clients that produce and consume through both protocols, and injects faults into
+// both until the fault phase ends. Meanwhile an operator adds machines, drains and removes one, cancels drains,
+// reassigns shards, and changes the voters of the metadata quorum. Simulations with an even seed have three racks. Then
+// all faults end, every node must serve again, and an audit reads all queues. Clients record their operations, and
+// package history checks them.
 //
-// # What is checked
+// # Invariants
 //
-//  1. An acknowledged record is where the cluster said that it is: the rules lost and changed of package history, for idempotent and
-//     plain producers of Kafka and for RocketMQ's.
-//  2. Offsets are dense, and no two records have the same: dense and stale. Replicas agree: each node compares the hashes of its shards'
-//     states with the leaders' every few entries, and a node that ends by itself is a violation.
-//  3. An idempotent producer's record is there once, and its repetitions are told the same offset: repeated, order and producer.send.
-//     A plain producer's is there no more often than it was sent.
-//  4. Committed offsets do not go back, and no group gets past what it has not got: committed and skipped, for a group without members, for one
-//     whose members come and go, and for one of RocketMQ's. A group's generations rise, and who is of an old one commits nothing:
-//     member.join and consumer.visit.
-//  5. A delayed message comes once, not before its time, and not at all when it was recalled: repeated, early, lost and withdrawn.
-//  6. A half message is seen exactly if it was committed: lost, repeated and withdrawn.
-//  7. A message that a group sends back comes again, once for each failure, and then is one dead letter: retrier, whose copies are
-//     records that are there once.
-//  8. Who reads a compacted topic to its end has the newest update of each key, whichever replica leads, and hears of deletions for as long
-//     as they are to stay; no update changes its offset: table.
-//  9. A cluster that was restored from copies of its disks, made one after another, is whole: World.restore.
-//  10. Transactions: readers of committed records and RocketMQ's consumers are shown all of what was committed, once, and nothing else; nobody who was
-//     past the end of a transaction had seen a part of it. Who was fenced writes nothing more and ends nothing. When the faults are over, no transaction
-//     stays open, and offsets that were committed in transactions are those of the records that are there: ledger.
-//  11. A partition of a group of the consumer protocol (KIP-848) has one member at a time, as the members see it, and each has one when the
-//     faults are over: division.
-//  12. Leases, in a group that pops and shares: an acknowledged record is not delivered again, nor one that another consumer has. One whose lease has
-//     lapsed is, with its attempts counted, until it is one dead letter: tasks.
-//  13. Left to itself, the cluster ends fully replicated, rack-safe and balanced: World.converges.
+//   - An acknowledged record is at the offset that the cluster reported: rules lost and changed of package history, for
+//     idempotent and plain Kafka producers and for RocketMQ producers.
+//   - Offsets are contiguous and unique: rules dense and stale. Replicas agree: each node compares its shards' state
+//     hashes with the leaders' every few entries, and a node that exits by itself is a violation.
+//   - An idempotent producer's record is stored once, and its retries get the same offset: rules repeated and order,
+//     and producer.send. A plain producer's record is stored at most as often as it was sent.
+//   - Committed offsets never decrease, and no group skips records: rules committed and skipped, for a group without
+//     members, a group with changing members, and a RocketMQ group. A group's generations increase, and a member of a
+//     stale generation cannot commit: member.join and consumer.visit.
+//   - A delayed message is delivered once, not early, and not at all if it was recalled: rules repeated, early, lost
+//     and withdrawn.
+//   - A half message is visible if and only if it was committed: rules lost, repeated and withdrawn.
+//   - A message that a group sends back is redelivered once per failure, and then becomes one dead letter: retrier,
+//     whose copies must each be stored once.
+//   - A reader that reaches the end of a compacted topic has the newest update of each key, whichever replica leads,
+//     and sees tombstones for as long as they must be retained. No update changes its offset: table.
+//   - A cluster restored from disk copies made one after another is consistent: World.restore.
+//   - Transactions: read_committed readers and RocketMQ consumers see every committed record exactly once, and nothing
+//     else. A reader past the end of a transaction has not seen only part of it. A fenced producer can neither write
+//     nor end a transaction. After the faults, no transaction stays open, and offsets committed in transactions match
+//     the stored records: ledger.
+//   - In a group of the consumer protocol (KIP-848), a partition has at most one owner at a time, as seen by the
+//     members, and exactly one after the faults: ownership.
+//   - Leases, in a group with POP and share consumers: neither an acknowledged record nor one leased to another
+//     consumer is redelivered. A record whose lease has expired is redelivered with an increased delivery count, until
+//     it becomes one dead letter: tasks.
+//   - Without intervention, the cluster ends fully replicated, rack-safe and balanced: World.converges.
 //
-// For most there is a test that takes away what it rests on, and wants the simulation to fail.
+// For most invariants, a test injects a bug that breaks it and expects the simulation to fail.
 //
-// # What repeats
+// # Determinism
 //
-// Everything that this package decides follows from the seed. What Go's runtime decides at random (which ready case a select takes, where
-// a map begins) does not, so that a seed gives the same kind of history, but not the same one. ./exact compiles a runtime that has
-// these choices follow from the seed as well; then a seed replays bit for bit. That is how `make sim` runs.
+// Every decision of this package follows from the seed. The random choices of the Go runtime (which ready case a select
+// takes, map iteration order) do not, so a seed gives the same kind of history, but not an identical one. ./exact
+// builds a runtime in which these choices follow from the seed too, so that a seed replays bit for bit. `make sim` runs
+// that way.
 package sim

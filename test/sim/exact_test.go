@@ -4,5 +4,5 @@ package sim
 
 import "runtime"
 
-// exactly has the runtime of ./exact make the choices of a seed. The first seed of a process repeats.
+// seedRuntime seeds the random choices of the ./exact runtime. Only the first seed of a process replays exactly.
 func exactly(seed uint64) { runtime.SeedBubbles(seed) }

@@ -9,14 +9,14 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// fault is one way to hurt a cluster. It returns quickly; what it does ends by itself or by calm.
+// fault is one kind of fault. It returns quickly; its effect ends by itself or with calm.
 type fault struct {
 	name  string
 	often int
 	do    func(w *World, rng *rand.Rand)
 }
 
-// allFaults are what can happen; a profile gives each a weight.
+// allFaults lists all faults. A profile gives each a weight.
 var allFaults = []fault{
 	{"kill", 3, (*World).kill},
 	{"power", 3, (*World).powerOff},
@@ -41,7 +41,7 @@ var allFaults = []fault{
 	{"reassign", 2, (*World).reassign},
 }
 
-// hurt does random faults until the profile's time is over.
+// injectFaults injects random faults for the profile's duration.
 func (w *World) hurt() {
 	rng := rand.New(rand.NewPCG(w.seed, 3))
 	end := time.Now().Add(w.profile.duration)
@@ -51,7 +51,7 @@ func (w *World) hurt() {
 	}
 }
 
-// victim is a node, one that runs if there is one.
+// victim picks a node, preferring a running one.
 func (w *World) victim(rng *rand.Rand) *node {
 	all := w.nodes()
 	up := slices.DeleteFunc(slices.Clone(all), func(n *node) bool { return n.running() == nil })
@@ -81,12 +81,12 @@ func (w *World) powerOffAll(*rand.Rand) {
 	}
 }
 
-// armCrash makes the power go in the middle of one of the next file operations.
+// armCrash schedules a power failure in the middle of one of the next file operations.
 func (w *World) armCrash(rng *rand.Rand) {
 	n := w.victim(rng)
 	n.harm(nil, func(disk *vfs.Fault) {
 		point := faults.Crash(rng, disk)
-		w.event("%v is to crash %v", n, point)
+		w.event("%v will crash %v", n, point)
 		disk.CrashAt(point)
 	})
 }
@@ -99,16 +99,16 @@ func (w *World) stopOne(rng *rand.Rand) {
 	})
 }
 
-// failOperation makes one of the next file operations fail. The node has to stop if it was one that counts.
+// failOperation makes one of the next file operations fail. The node must stop if the operation was essential.
 func (w *World) failOperation(rng *rand.Rand) {
 	n, rule := w.victim(rng), faults.Failure(rng)
 	n.harm(vfs.ErrInjected, func(disk *vfs.Fault) {
-		w.event("%v: operation %d of kind %v is to fail", n, rule.Nth, rule.Kind)
+		w.event("%v: operation %d of kind %v will fail", n, rule.Nth, rule.Kind)
 		disk.Inject(rule)
 	})
 }
 
-// fillDisk leaves a little free space on a disk for a while, as another program would. The node must not exit.
+// fillDisk leaves little free space on a disk for a while, as another program might. The node must not exit.
 func (w *World) fillDisk(rng *rand.Rand) {
 	n := w.victim(rng)
 	room, length := rng.Int64N(1<<20), time.Duration(rng.Int64N(int64(5*time.Second)))
@@ -117,7 +117,7 @@ func (w *World) fillDisk(rng *rand.Rand) {
 		if err != nil {
 			return
 		}
-		w.event("%v: the disk has room for %d bytes, for %v", n, room, length)
+		w.event("%v: the disk has %d free bytes for %v", n, room, length)
 		disk.SetCapacity(int64(total-free) + room)
 		w.spawn(func() {
 			w.sleep(length)
@@ -126,7 +126,7 @@ func (w *World) fillDisk(rng *rand.Rand) {
 	})
 }
 
-// cutFor severs directions between machines for a while.
+// cutFor cuts one-way links between machines for a while.
 func (w *World) cutFor(rng *rand.Rand, what string, cuts []faults.Cut[hostID]) {
 	length := time.Duration(rng.Int64N(int64(5 * time.Second)))
 	w.event("%s for %v: %v", what, length.Round(time.Millisecond), cuts)
@@ -150,7 +150,7 @@ func (w *World) hosts() (hosts []hostID) {
 	return hosts
 }
 
-// isolate cuts a node off from the others. Clients still reach it.
+// isolate cuts a node off from the other nodes. Clients can still reach it.
 func (w *World) isolate(rng *rand.Rand) {
 	w.cutFor(rng, "a node is cut off", faults.Isolate(w.victim(rng).host, w.hosts()))
 }
@@ -159,7 +159,7 @@ func (w *World) cutOneWay(rng *rand.Rand) {
 	w.cutFor(rng, "a node is cut off one way", faults.OneWay(rng, w.victim(rng).host, w.hosts()))
 }
 
-// split parts all machines, clients too, in two.
+// split partitions all machines, including clients, into two groups.
 func (w *World) split(rng *rand.Rand) {
 	w.cutFor(rng, "the network splits", faults.Split(rng, w.net.hosts()))
 }
@@ -187,7 +187,7 @@ func (w *World) slowDisk(rng *rand.Rand) {
 	})
 }
 
-// setClock sets one clock wrong, forwards or back; always the same one, so that a majority is right.
+// setClock skews one clock forwards or backwards. It is always the same one, so that a majority stays correct.
 func (w *World) setClock(rng *rand.Rand) {
 	skew := time.Duration(rng.Int64N(int64(40*time.Second))) - 20*time.Second
 	first := w.nodes()[0]
@@ -195,13 +195,13 @@ func (w *World) setClock(rng *rand.Rand) {
 	first.skew.Store(int64(skew))
 }
 
-// whole says that every node serves.
+// allServing reports whether every node is serving.
 func (w *World) whole() bool {
 	return !slices.ContainsFunc(w.nodes(), func(n *node) bool { return !n.serves() })
 }
 
-// wipeDisk gives a machine a new disk: the node comes back empty, and the others take it in again as a new member of everything. It
-// happens once, and when all have what was acknowledged: what two of three have lost is lost.
+// wipeDisk gives a machine an empty disk, and the node rejoins all logs as a new replica. It runs at most once, and
+// only when all nodes have the acknowledged data, because data lost by two of three replicas is unrecoverable.
 func (w *World) wipeDisk(rng *rand.Rand) {
 	n := w.victim(rng)
 	if w.gone || w.rotten.beyondPatch || !w.whole() {

@@ -2,5 +2,5 @@
 
 package sim
 
-// exactly does nothing here: see the package comment.
+// seedRuntime does nothing in this build; see the package comment.
 func exactly(uint64) {}

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// kafka is what a Kafka client knows of the cluster. It is used by one goroutine.
+// kafka is a Kafka client with its cluster metadata. It is used by one goroutine.
 type kafka struct {
 	w       *World
 	name    string
@@ -22,12 +22,12 @@ type kafka struct {
 	rng     *rand.Rand
 	conns   map[string]*kafkaConn
 	topic   string
-	leaders map[int32]string // of the topic's partitions
+	leaders map[int32]string // leader address by partition
 
-	isolation int8 // of what it reads
+	isolation int8 // isolation level of its reads
 }
 
-// What a reader may see of transactions.
+// Isolation levels.
 const (
 	readUncommitted = 0
 	readCommitted   = 1
@@ -35,7 +35,7 @@ const (
 
 const topic = "orders"
 
-// patience is how long a client waits for one answer.
+// requestTimeout is how long a client waits for one response.
 const patience = 2 * time.Second
 
 func (w *World) newKafka(name string, number int) *kafka {
@@ -47,17 +47,17 @@ func (w *World) newKafka(name string, number int) *kafka {
 
 func (k *kafka) close() {
 	for _, c := range k.conns {
-		_ = c.Close() // nobody waits for an answer
+		_ = c.Close() // no request is pending
 	}
 	clear(k.conns)
 }
 
-// anybody is the address of some node.
+// anyNode returns the address of a random node.
 func (k *kafka) anybody() string {
 	return addressOf(faults.Pick(k.rng, k.w.nodes()...).host, kafkaPort).String()
 }
 
-// ask sends a request to an address. A connection that fails is given up.
+// request sends a request to an address. A failed connection is closed.
 func (k *kafka) ask(address string, r kmsg.Request) (response kmsg.Response, err error) {
 	err = k.with(address, func(ctx context.Context, c *kafkaConn) error {
 		response, err = c.Exchange(ctx, r)
@@ -66,7 +66,7 @@ func (k *kafka) ask(address string, r kmsg.Request) (response kmsg.Response, err
 	return response, err
 }
 
-// with calls f with a connection to an address, which is given up when f fails.
+// with calls f with a connection to an address, and closes the connection if f fails.
 func (k *kafka) with(address string, f func(ctx context.Context, c *kafkaConn) error) error {
 	ctx, cancel := context.WithTimeout(k.w.ctx, patience)
 	defer cancel()
@@ -83,13 +83,13 @@ func (k *kafka) with(address string, f func(ctx context.Context, c *kafkaConn) e
 	}
 	err := f(ctx, c)
 	if err != nil {
-		_ = c.Close() // err says more
+		_ = c.Close() // err is the relevant error
 		delete(k.conns, address)
 	}
 	return err
 }
 
-// lead asks somebody who leads a partition.
+// findLeader returns the address of a partition's leader, requesting metadata if needed.
 func (k *kafka) lead(partition int32) (string, error) {
 	if address := k.leaders[partition]; address != "" {
 		return address, nil
@@ -153,13 +153,13 @@ func (k *kafka) produceAs(version int16, transactionalID *string, partition int3
 	return 0, err
 }
 
-// What a coordinator is responsible for.
+// Coordinator key types.
 const (
 	ofGroups       = 0
 	ofTransactions = 1
 )
 
-// coordinator asks somebody who coordinates a group or a transactional id.
+// coordinator finds the coordinator of a group or a transactional id.
 func (k *kafka) coordinator(kind int8, key string) (address string, err error) {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, key
@@ -171,7 +171,7 @@ func (k *kafka) coordinator(kind int8, key string) (address string, err error) {
 	return fmt.Sprintf("%s:%d", found.Host, found.Port), kerr.ErrorForCode(found.ErrorCode)
 }
 
-// record is one that was read.
+// record is a fetched record.
 type record struct {
 	offset int64
 	value  string
@@ -235,7 +235,7 @@ func readBatches(b []byte, from int64) (records []record, err error) {
 	return records, nil
 }
 
-// end asks where a partition ends.
+// end returns a partition's end offset.
 func (k *kafka) end(partition int32) (int64, error) {
 	address, err := k.lead(partition)
 	if err != nil {
@@ -260,7 +260,7 @@ func (k *kafka) end(partition int32) (int64, error) {
 	return 0, err
 }
 
-// producerID asks for an identity, until there is one or the simulation ends.
+// producerID requests a producer id until it gets one or the simulation ends.
 func (k *kafka) producerID() (id int64, epoch int16, ok bool) {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version = 4
@@ -277,12 +277,12 @@ func (k *kafka) producerID() (id int64, epoch int16, ok bool) {
 	}
 }
 
-// pause waits a little before the next attempt; false when the simulation is over.
+// pause backs off before the next attempt. It returns false when the simulation is over.
 func (k *kafka) pause() bool {
 	return k.w.sleep(time.Duration(k.rng.Int64N(int64(100 * time.Millisecond))))
 }
 
-// createTopic makes the topic, or finds it. Each of the settings is a name and a value.
+// createTopic creates the topic unless it exists. Each setting is a name and a value.
 func (k *kafka) createTopic(partitions int32, settings ...[2]string) error {
 	r := kmsg.NewPtrCreateTopicsRequest()
 	r.Version, r.TimeoutMillis = 5, int32(patience.Milliseconds())

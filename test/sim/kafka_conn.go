@@ -16,10 +16,10 @@ import (
 // maxResponseBytes bounds what a peer may make the client allocate.
 const maxResponseBytes = 64 << 20
 
-var errProtocol = errors.New("the peer does not answer as a Kafka broker does")
+var errProtocol = errors.New("invalid Kafka response")
 
-// kafkaConn is one connection to one broker, by one goroutine and without timers of its own, so that a seed plays the same game again. It is
-// not safe for concurrent use.
+// kafkaConn is one connection to one broker. It has no goroutines or timers of its own, so that a seed replays
+// deterministically. It is not safe for concurrent use.
 type kafkaConn struct {
 	socket    net.Conn
 	address   string
@@ -28,17 +28,17 @@ type kafkaConn struct {
 	supported map[int16][2]int16 // by API key: the lowest and the highest version that the broker serves
 }
 
-// newKafkaConn asks which versions the broker serves. The socket is closed after an error.
+// newKafkaConn negotiates API versions with the broker. It closes the socket on error.
 func newKafkaConn(ctx context.Context, socket net.Conn, address, clientID string) (*kafkaConn, error) {
 	c := &kafkaConn{socket: socket, address: address, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))}
 	if err := c.negotiate(ctx); err != nil {
-		_ = socket.Close() // err says more
+		_ = socket.Close() // err is the relevant error
 		return nil, err
 	}
 	return c, nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *kafkaConn) Close() error { return c.socket.Close() }
 
 func (c *kafkaConn) negotiate(ctx context.Context) error {
@@ -63,15 +63,15 @@ func (c *kafkaConn) Request(ctx context.Context, r kmsg.Request) (kmsg.Response,
 	served, ok := c.supported[r.Key()]
 	version := min(r.MaxVersion(), served[1])
 	if !ok || version < served[0] {
-		return nil, fmt.Errorf("%s serves no version of %s that this client speaks", c.address, kmsg.NameForKey(r.Key()))
+		return nil, fmt.Errorf("%s supports no version of %s that this client supports", c.address, kmsg.NameForKey(r.Key()))
 	}
 	r.SetVersion(version)
 	return c.Exchange(ctx, r)
 }
 
-// Exchange sends one request, in the version that it has, and reads its response.
+// Exchange sends one request, in the version already set on it, and reads its response.
 func (c *kafkaConn) Exchange(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.socket.SetDeadline(time.Unix(1, 0)) }) // a closed socket needs none
+	stop := context.AfterFunc(ctx, func() { _ = c.socket.SetDeadline(time.Unix(1, 0)) }) // fails only on a closed socket
 	defer stop()
 	c.sent++
 	if _, err := c.socket.Write(c.format.AppendRequest(nil, r, c.sent)); err != nil {
@@ -83,7 +83,7 @@ func (c *kafkaConn) Exchange(ctx context.Context, r kmsg.Request) (kmsg.Response
 	}
 	response := r.ResponseKind()
 	response.SetVersion(r.GetVersion())
-	if response.IsFlexible() && response.Key() != int16(kmsg.ApiVersions) { // KIP-511: its header stays the old one
+	if response.IsFlexible() && response.Key() != int16(kmsg.ApiVersions) { // KIP-511: ApiVersions keeps the old header
 		if len(body) == 0 || body[0] != 0 {
 			return nil, c.failed(ctx, errProtocol)
 		}
@@ -115,7 +115,7 @@ func (c *kafkaConn) failed(ctx context.Context, err error) error {
 		err = ctx.Err()
 	}
 	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: it closed the connection", errProtocol)
+		err = fmt.Errorf("%w: connection closed", errProtocol)
 	}
 	return fmt.Errorf("%s: %w", c.address, err)
 }

@@ -17,45 +17,45 @@ import (
 
 const (
 	ledgerTopic      = "ledger"
-	ledgerPartitions = 3 // on as many shards
+	ledgerPartitions = 3 // each on its own shard
 	// transactionTimeout is how long a transaction may take before its coordinator aborts it.
 	transactionTimeout = 3 * time.Second
 )
 
-// ledger is a topic that is written to in transactions alone: what was sent, what became of it, and what readers were shown.
+// ledger models a topic that is written only in transactions: the records sent, their outcomes, and what readers saw.
 type ledger struct {
 	c *clients
 
-	mu           sync.Mutex // guards all below
+	mu           sync.Mutex // guards the fields below
 	transactions map[string]*transaction
 	pages        []page
 }
 
-// transaction is what its producer knows of it.
+// transaction is a transaction as known to its producer.
 type transaction struct {
 	name    string
 	outcome outcome
-	records map[string]place // by value: those that were acknowledged
+	records map[string]place // acknowledged records, by value
 }
 
 type outcome int
 
 const (
-	undecided outcome = iota // nobody has asked to commit it, or that was refused: it must be aborted
-	requested                // nobody knows
+	undecided outcome = iota // no commit was requested, or it was rejected: must be aborted
+	requested                // commit requested; outcome unknown
 	committed
 )
 
-// place is where a record is.
+// recordPosition is the partition and offset of a record.
 type place struct {
 	partition int32
 	offset    int64
 }
 
-// page is what a reader was shown of a partition, between two offsets.
+// page is the records that a reader saw in an offset range of a partition.
 type page struct {
 	reader      string
-	uncommitted bool // it reads open and aborted transactions, too
+	uncommitted bool // the reader also sees open and aborted transactions
 	partition   int32
 	from, next  int64
 	records     []record
@@ -75,7 +75,7 @@ func (l *ledger) prepare() bool {
 	}
 	admin := l.newKafka("ledger", 80)
 	defer admin.close()
-	return l.c.insist("the topic of transactions can't be created", func() error { return admin.createTopic(ledgerPartitions) })
+	return l.c.insist("creating the transaction topic failed", func() error { return admin.createTopic(ledgerPartitions) })
 }
 
 func (l *ledger) start() {
@@ -98,7 +98,7 @@ func (l *ledger) start() {
 	}
 }
 
-// open notes a transaction that is about to begin.
+// open records a transaction that is about to begin.
 func (l *ledger) open(name string) *transaction {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +107,7 @@ func (l *ledger) open(name string) *transaction {
 	return x
 }
 
-// send names records that are about to be sent, one for each note.
+// send builds uniquely named records that are about to be sent, one for each note.
 func (l *ledger) send(x *transaction, partition int32, notes ...string) (records []message.Record) {
 	for i, note := range notes {
 		value := fmt.Sprintf("%s/%d.%d.%d %s", x.name, partition, len(x.records), i, note)
@@ -116,7 +116,7 @@ func (l *ledger) send(x *transaction, partition int32, notes ...string) (records
 	return records
 }
 
-// stored notes where the records of a batch are.
+// stored records the positions of a batch's records.
 func (l *ledger) stored(x *transaction, partition int32, first int64, records []message.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,7 +137,7 @@ func (l *ledger) read(p page) {
 	l.pages = append(l.pages, p)
 }
 
-// audit waits until no transaction is open, reads the whole topic, and judges what everybody else has seen by that.
+// audit waits until no transaction is open, reads the whole topic, and checks all other readers' pages against it.
 func (l *ledger) audit() bool {
 	if !l.c.w.profile.ledger() {
 		return true
@@ -147,14 +147,14 @@ func (l *ledger) audit() bool {
 		defer s.close()
 	}
 	k := sources[0].(ledgerKafka).kafka
-	if !l.c.insist("transactions stay open", func() error { return unended(k) }) {
+	if !l.c.insist("transactions did not complete", func() error { return unended(k) }) {
 		return false
 	}
 	var whole [len(ledgerKinds)][ledgerPartitions]page
 	for i, s := range sources {
 		for partition := range int32(ledgerPartitions) {
 			var end int64
-			if !l.c.insist("the end of a partition with transactions can't be told", func() (err error) {
+			if !l.c.insist("reading the end offset of a transactional partition failed", func() (err error) {
 				end, err = k.end(partition)
 				return err
 			}) {
@@ -163,10 +163,10 @@ func (l *ledger) audit() bool {
 			p := &whole[i][partition]
 			p.reader, p.uncommitted, p.partition = s.reader(), i == uncommittedKind, partition
 			for p.next < end {
-				if !l.c.insist("a partition with transactions can't be read", func() error {
+				if !l.c.insist("reading a transactional partition failed", func() error {
 					more, err := s.readLedger(partition, p.next)
 					if err == nil && more.next <= p.next {
-						err = fmt.Errorf("%s gets nothing of partition %d at %d, which ends at %d", s.reader(), partition, p.next, end)
+						err = fmt.Errorf("%s got no records from partition %d at offset %d, but it ends at %d", s.reader(), partition, p.next, end)
 					}
 					if err == nil {
 						p.next, p.records = more.next, append(p.records, more.records...)
@@ -183,7 +183,7 @@ func (l *ledger) audit() bool {
 	return l.auditInput(whole[committedKind][:])
 }
 
-// unended says that a transaction is open, or that not all partitions have heard of its end.
+// checkNoOpenTransactions returns an error if a transaction is open, or if a partition still lacks its marker.
 func unended(k *kafka) error {
 	for partition := range int32(ledgerPartitions) {
 		k.isolation = readUncommitted
@@ -215,7 +215,7 @@ func unended(k *kafka) error {
 	return nil
 }
 
-// judge compares what producers and readers know with what the partitions hold.
+// check compares the producers' and readers' views with the content of the partitions.
 func (l *ledger) judge(truth, all []page) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -223,14 +223,14 @@ func (l *ledger) judge(truth, all []page) {
 	for _, p := range truth {
 		for _, r := range p.records {
 			if before, again := shown[r.value]; again {
-				w.violate("transactions: %q is there twice, on partition %d at %d and on %d at %d", r.value, before.partition, before.offset, p.partition, r.offset)
+				w.violate("transactions: %q is duplicated, on partition %d at %d and on %d at %d", r.value, before.partition, before.offset, p.partition, r.offset)
 			}
 			shown[r.value] = place{p.partition, r.offset}
 			x := l.transactions[transactionOf(r.value)]
 			if x == nil {
-				w.violate("transactions: %q, which nobody has sent, is on partition %d at %d", r.value, p.partition, r.offset)
+				w.violate("transactions: %q, which no client sent, is on partition %d at %d", r.value, p.partition, r.offset)
 			} else if _, known := x.records[r.value]; !known || x.outcome == undecided {
-				w.violate("transactions: %q was not committed, and is shown on partition %d at %d", r.value, p.partition, r.offset)
+				w.violate("transactions: %q was not committed, but is visible on partition %d at %d", r.value, p.partition, r.offset)
 			}
 		}
 	}
@@ -242,7 +242,7 @@ func (l *ledger) judge(truth, all []page) {
 			}
 		}
 		if n < len(x.records) && (n > 0 || x.outcome == committed) {
-			w.violate("transactions: %d of %d records of %s are shown, which was committed", n, len(x.records), name)
+			w.violate("transactions: only %d of %d records of committed transaction %s are visible", n, len(x.records), name)
 		}
 	}
 	for i := range l.pages {
@@ -257,31 +257,32 @@ func (l *ledger) judge(truth, all []page) {
 	}
 }
 
-// transactionOf is the name of a record's transaction.
+// transactionOf returns the name of a record's transaction.
 func transactionOf(value string) string { return value[:max(strings.LastIndexByte(value, '/'), 0)] }
 
-// differs says what a reader was shown that is not there, or was not shown. Whoever has got past the end of a transaction must have seen all of it.
+// differs describes a record that a reader saw but should not have, or missed. A reader past the end of a transaction
+// must have seen all of it.
 func (p *page) differs(truth []record) string {
 	at, _ := slices.BinarySearchFunc(truth, p.from, func(r record, offset int64) int { return int(r.offset - offset) })
 	truth = truth[at:]
 	for i, r := range p.records {
 		if i >= len(truth) || truth[i] != r {
-			return fmt.Sprintf("it was shown %q at %d, which should not be there", r.value, r.offset)
+			return fmt.Sprintf("saw unexpected record %q at %d", r.value, r.offset)
 		}
 	}
 	if len(truth) > len(p.records) && truth[len(p.records)].offset < p.next {
 		missed := truth[len(p.records)]
-		return fmt.Sprintf("it was not shown %q at %d", missed.value, missed.offset)
+		return fmt.Sprintf("missed record %q at %d", missed.value, missed.offset)
 	}
 	return ""
 }
 
-// inputOf is how the output of a transformer names what it was made of.
+// inputOf returns the id by which a transformer's output refers to its input record.
 func inputOf(group string, partition int32, offset int64) string {
 	return fmt.Sprintf("%s:%d:%d", group, partition, offset)
 }
 
-// auditInput compares the offsets that were committed in transactions with what was written in the same ones.
+// auditInput compares the offsets committed in transactions with the records written in the same transactions.
 func (l *ledger) auditInput(truth []page) bool {
 	w, made := l.c.w, map[string]int{}
 	for _, p := range truth {
@@ -297,19 +298,19 @@ func (l *ledger) auditInput(truth []page) bool {
 		}
 	}
 	for _, input := range slices.Sorted(maps.Keys(made)) {
-		w.violate("transactions: the output of %s is there, and its offset was not committed", input)
+		w.violate("transactions: the output of %s exists, but its offset was not committed", input)
 	}
-	w.event("%d transactions were judged by %d pages", len(l.transactions), len(l.pages))
+	w.event("checked %d transactions against %d pages", len(l.transactions), len(l.pages))
 	return true
 }
 
-// auditOffsets wants the output of each record below the committed offsets of a group, and takes it out of what was made.
+// auditOffsets expects one output for each record below a group's committed offsets, and removes it from made.
 func (l *ledger) auditOffsets(c *consumer, made map[string]int) bool {
 	defer c.kafka.close()
 	w := l.c.w
 	for partition := range w.profile.partitions {
 		var end int64
-		if !l.c.insist("the offset of a transaction can't be read", func() (err error) {
+		if !l.c.insist("reading a transactional offset failed", func() (err error) {
 			end, err = c.progress(partition)
 			return err
 		}) {
@@ -318,7 +319,7 @@ func (l *ledger) auditOffsets(c *consumer, made map[string]int) bool {
 		for offset := range max(end, 0) {
 			input := inputOf(c.group, partition, offset)
 			if made[input] != 1 {
-				w.violate("transactions: group %s has committed %d on partition %d, and the output of %s is there %d times", c.group, end, partition, input, made[input])
+				w.violate("transactions: group %s has committed %d on partition %d, but the output of %s exists %d times", c.group, end, partition, input, made[input])
 			}
 			delete(made, input)
 		}

@@ -14,12 +14,12 @@ import (
 type ledgerSource interface {
 	reader() string
 	chance(n int) int
-	// readLedger returns what the reader is shown of a partition from an offset on.
+	// readLedger returns the records that the reader sees in a partition from an offset.
 	readLedger(partition int32, from int64) (page, error)
 	close()
 }
 
-// The kinds of readers, as ledger.sources has them.
+// The kinds of readers, in the order of ledger.sources.
 const (
 	committedKind = iota
 	uncommittedKind
@@ -28,14 +28,14 @@ const (
 
 var ledgerKinds = [...]string{committedKind: "committed", uncommittedKind: "uncommitted", rocketKind: "rocketmq"}
 
-// sources are a client of each kind.
+// sources returns one client of each kind.
 func (l *ledger) sources(number int) []ledgerSource {
 	c, u := l.newKafka("ledger-"+ledgerKinds[committedKind], number), l.newKafka("ledger-"+ledgerKinds[uncommittedKind], number+1)
 	c.isolation = readCommitted
 	return []ledgerSource{ledgerKafka{c}, ledgerKafka{u}, ledgerRocket{newRocket(l.c, "ledger-"+ledgerKinds[rocketKind], number+2)}}
 }
 
-// ledgerReader reads on in each partition, or from somewhere else.
+// ledgerReader reads each partition sequentially, and sometimes seeks back.
 type ledgerReader struct {
 	l      *ledger
 	source ledgerSource
@@ -51,7 +51,7 @@ func (r *ledgerReader) run() {
 	for !r.l.c.over() {
 		partition := int32(r.source.chance(ledgerPartitions))
 		if next := &r.next[partition]; *next > 0 && r.source.chance(10) == 0 {
-			*next = int64(r.source.chance(int(*next))) // perhaps in the middle of a transaction
+			*next = int64(r.source.chance(int(*next))) // possibly in the middle of a transaction
 		}
 		if p, err := r.source.readLedger(partition, r.next[partition]); err == nil {
 			r.l.read(p)
@@ -61,7 +61,7 @@ func (r *ledgerReader) run() {
 	}
 }
 
-// ledgerKafka reads as a Kafka consumer, of whichever isolation the client has.
+// ledgerKafka reads as a Kafka consumer, with the client's isolation level.
 type ledgerKafka struct{ *kafka }
 
 func (k ledgerKafka) reader() string   { return k.name }
@@ -108,7 +108,7 @@ func (k ledgerKafka) readLedger(partition int32, from int64) (page, error) {
 	return p, nil
 }
 
-// isAbort says what a control record tells.
+// isAbort reports whether a control record is an abort marker.
 func isAbort(r *message.Record) bool { return len(r.Key) == 4 && r.Key[3] == 0 }
 
 // ledgerRocket reads as a RocketMQ consumer.

@@ -13,10 +13,11 @@ import (
 	"github.com/duolog/duolog/internal/faults"
 )
 
-// rebalances is what the members of a group know together. No single one could tell that the group has gone back.
+// rebalances is the generation history shared by the members of a group. A single member could not detect that the
+// generation went backwards.
 type rebalances struct {
 	mu     sync.Mutex
-	newest int32 // guarded by mu; the highest generation that a member was told of
+	newest int32 // guarded by mu; highest generation that any member has received
 }
 
 func (r *rebalances) known() int32 {
@@ -31,20 +32,20 @@ func (r *rebalances) tell(generation int32) {
 	r.newest = max(r.newest, generation)
 }
 
-// membership is a member's place in its group.
+// membership is a member's id and generation in its group.
 type membership struct {
 	rebalances *rebalances // nil in a group of the consumer protocol
-	division   *division   // nil in one of the classic protocol
-	id         string      // "": it has none
+	division   *division   // nil in a group of the classic protocol
+	id         string      // empty if the member has no id
 	generation int32       // or epoch
 }
 
-// isOld says that the group has gone on without this member, which may not know it yet.
+// isStale reports whether the group has moved to a newer generation, which this member may not know yet.
 func (s *membership) isOld() bool {
 	return s != nil && s.rebalances != nil && s.rebalances.known() > s.generation
 }
 
-// member is one of several consumers that divide a topic among themselves. It comes and goes, with and without a word.
+// member is one of several consumers that divide a topic's partitions. It joins and leaves, cleanly or by crashing.
 type member struct {
 	*consumer
 	partitions []int32
@@ -84,21 +85,21 @@ func (m *member) run() {
 		case 0:
 			m.leave()
 		case 1:
-			m.membership.id = "" // it dies, and is another one when it comes back
+			m.membership.id = "" // it crashes and returns as a new member
 			m.c.w.sleep(time.Duration(m.kafka.rng.Int64N(int64(2 * sessionTimeout))))
 		}
 	}
 	m.leave()
 }
 
-// lost draws the conclusions from an error.
+// handleError resets the member id if the group no longer knows it.
 func (m *member) lost(err error) {
 	if errors.Is(err, kerr.UnknownMemberID) {
 		m.membership.id = ""
 	}
 }
 
-// join takes part in the next generation.
+// join joins the next generation.
 func (m *member) join() error {
 	known := m.membership.rebalances.known()
 	r := kmsg.NewPtrJoinGroupRequest()
@@ -121,14 +122,14 @@ func (m *member) join() error {
 		return err
 	}
 	if joined.Generation < known {
-		m.c.w.violate("%s joins generation %d of group %s, after generation %d", m.name, joined.Generation, m.group, known)
+		m.c.w.violate("%s joined generation %d of group %s after generation %d", m.name, joined.Generation, m.group, known)
 	}
 	m.membership.rebalances.tell(joined.Generation)
 	m.membership.id, m.membership.generation = joined.MemberID, joined.Generation
 	return m.sync(joined)
 }
 
-// sync learns which partitions are this member's. The group's leader says so.
+// sync receives this member's partitions, which the group leader assigns.
 func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 3, m.group, m.membership.id, m.membership.generation
@@ -156,13 +157,13 @@ func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 		return err
 	}
 	if mine := shareOf(m.membership.id, m.membership.generation); string(share.UserData) != mine {
-		m.c.w.violate("%s is given the partitions of %q instead of %q", m.name, share.UserData, mine)
+		m.c.w.violate("%s received the assignment of %q instead of %q", m.name, share.UserData, mine)
 	}
 	m.partitions = slices.Clone(share.Topics[0].Partitions)
 	return nil
 }
 
-// shareOf names what a member gets in a generation.
+// assignmentLabel identifies a member's assignment in a generation.
 func shareOf(member string, generation int32) string {
 	return fmt.Sprintf("%s in generation %d", member, generation)
 }
@@ -180,6 +181,6 @@ func (m *member) heartbeat() error {
 func (m *member) leave() {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	r.Version, r.Group, r.MemberID = 1, m.group, m.membership.id
-	_, _ = m.ask(r) // the group will miss it anyway
+	_, _ = m.ask(r) // otherwise the session times out
 	m.membership.id = ""
 }

@@ -14,21 +14,21 @@ import (
 	"time"
 )
 
-// hostID is a machine: a node's, or a client's.
+// hostID identifies the machine of a node or a client.
 type hostID int
 
-// network connects the machines. What is sent arrives in order, as TCP has it, later or never: a direction between two machines can be
-// severed, and then nothing passes until it heals.
+// network connects the machines. As with TCP, data arrives in order, late or never. A direction between two machines
+// can be severed, and then nothing passes until it heals.
 type network struct {
-	mu        sync.Mutex // guards all below
+	mu        sync.Mutex // guards the fields below
 	seed      uint64
 	listeners map[netip.AddrPort]*listener
-	severed   map[[2]hostID]int // from, to: how many faults sever that direction
-	dark      map[hostID]bool   // machines without power: nobody hears that their connections are gone
+	severed   map[[2]hostID]int // number of faults that sever each direction (from, to)
+	dark      map[hostID]bool   // machines without power; their peers are not notified of closed connections
 	known     map[hostID]bool
-	conns     map[*conn]struct{} // both ends of each
-	delay     time.Duration      // of a packet, at most
-	ports     int                // given to clients and processes so far
+	conns     map[*conn]struct{} // both ends of each connection
+	delay     time.Duration      // maximum packet delay
+	ports     int                // ports assigned so far
 }
 
 func newNetwork(seed uint64, delay time.Duration) *network {
@@ -45,21 +45,21 @@ func (n *network) hosts() []hostID {
 	return slices.Sorted(maps.Keys(n.known))
 }
 
-// slowest is how long a packet takes at most.
+// maxDelay returns the maximum packet delay.
 func (n *network) slowest() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.delay
 }
 
-// retransmission is the time after which a packet that was lost is sent again.
+// retransmission is the delay after which a lost packet is resent.
 const retransmission = 200 * time.Millisecond
 
-// sever lets nothing through from one machine to another, until the returned function is called.
+// sever blocks traffic from one machine to another until the returned function is called.
 func (n *network) sever(from, to hostID) (heal func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	severed := n.severed // calm begins a new one
+	severed := n.severed // calm replaces the map
 	severed[[2]hostID{from, to}]++
 	return func() {
 		n.mu.Lock()
@@ -68,19 +68,20 @@ func (n *network) sever(from, to hostID) (heal func()) {
 	}
 }
 
-// setDelay makes the network slow, or quick again.
+// setDelay sets the maximum packet delay.
 func (n *network) setDelay(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = d
 }
 
-// passes says whether a packet arrives. It needs mu.
+// passes reports whether a packet is delivered. The caller must hold mu.
 func (n *network) passes(from, to hostID) bool {
 	return n.severed[[2]hostID{from, to}] == 0 && !n.dark[from] && !n.dark[to]
 }
 
-// attachment is a process's part in the network. When the process ends, all that it had there is gone.
+// attachment is a process's connection to the network. When the process exits, its listeners and connections are
+// closed.
 type attachment struct {
 	n      *network
 	host   hostID
@@ -90,10 +91,10 @@ type attachment struct {
 	gone bool // guarded by mu
 }
 
-// errDetached is what a process gets that should not run any more.
-var errDetached = errors.New("the machine is off")
+// errDetached is returned to a process that should no longer be running.
+var errDetached = errors.New("machine is down")
 
-// attach gives a machine's new process its way into the network.
+// attach connects a machine's new process to the network.
 func (n *network) attach(host hostID) *attachment {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -103,7 +104,8 @@ func (n *network) attach(host hostID) *attachment {
 	return &attachment{n: n, host: host, random: newChance(n.seed, uint64(n.ports)<<32)}
 }
 
-// detach ends a process. A process that is killed leaves a system that says so to its peers, a machine without power does not.
+// detach ends a process. If the machine still has power, its kernel notifies the peers; otherwise they are not
+// notified.
 func (a *attachment) detach(power bool) {
 	a.mu.Lock()
 	a.gone = true
@@ -113,7 +115,7 @@ func (a *attachment) detach(power bool) {
 	}
 }
 
-// abandoned takes away what a process had in the network, and returns its connections in the order in which they were made.
+// release removes a process's listeners and returns its connections in creation order.
 func (n *network) abandoned(a *attachment, power bool) (conns []*conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -133,14 +135,14 @@ func (n *network) abandoned(a *attachment, power bool) (conns []*conn) {
 	return conns
 }
 
-// arrives says whether a packet gets through now.
+// arrives reports whether a packet is currently delivered.
 func (n *network) arrives(from, to hostID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.passes(from, to)
 }
 
-// forget drops a connection that ends.
+// forget removes a closed connection.
 func (n *network) forget(c *conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -176,7 +178,7 @@ func (a *attachment) Listen(address string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to an address. To a machine that does not answer it takes as long as ctx lets it.
+// Dial connects to an address. If the machine does not respond, it blocks until ctx is done.
 func (a *attachment) Dial(ctx context.Context, address string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -195,7 +197,7 @@ func (a *attachment) Dial(ctx context.Context, address string) (net.Conn, error)
 		case <-time.After(wait):
 		case <-ctx.Done():
 			if c != nil {
-				_ = c.Close() // it was never used
+				_ = c.Close() // never used
 			}
 			return nil, fmt.Errorf("connecting to %s: %w", address, ctx.Err())
 		}
@@ -205,7 +207,7 @@ func (a *attachment) Dial(ctx context.Context, address string) (net.Conn, error)
 	}
 }
 
-// connect tries once. Without a connection or an error nobody answers for now.
+// connect makes one attempt. It returns neither a connection nor an error if the machine does not respond.
 func (a *attachment) connect(host hostID, to netip.AddrPort) (*conn, time.Duration, error) {
 	n := a.n
 	n.mu.Lock()
@@ -261,7 +263,7 @@ func (l *listener) Close() error {
 
 func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.address) }
 
-// calm ends what was done to the network.
+// calm clears all network faults.
 func (n *network) calm() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -23,34 +23,34 @@ const (
 	controllerPort = 9093
 )
 
-// node is one machine of the cluster. Its process comes and goes; its disk stays, short of what crashes took.
+// node is one machine of the cluster. Its process starts and stops; its disk persists, minus the data lost in crashes.
 type node struct {
 	w    *World
 	host hostID
 
-	slow atomic.Int64 // how long a sync takes, ns
-	skew atomic.Int64 // what its clock is ahead of the true time, ns
+	slow atomic.Int64 // duration of a sync, in ns
+	skew atomic.Int64 // offset of its clock from true time, in ns
 
-	capacity atomic.Int64 // of its disk; see diskBytes
+	capacity atomic.Int64 // disk size; see diskBytes
 
-	retired atomic.Bool // it has left the cluster for good
+	retired atomic.Bool // it has left the cluster permanently
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	disk   *vfs.Fault
-	past   *vfs.Fault // what the disk was when the process started, for those who will forget
+	past   *vfs.Fault // the disk at process start, for the amnesia bug
 	life   *life
 	lives  int
-	excuse error // a failure that was injected, and that may end this life
+	excuse error // an injected failure that may end this process
 }
 
-// life is one process.
+// process is one run of a node.
 type life struct {
 	number int
 	disk   *vfs.Fault
 	net    *attachment
-	cancel context.CancelFunc // ends a start that is under way
-	over   chan struct{}      // closed when nothing of it runs any more
-	told   atomic.Bool        // to stop
+	cancel context.CancelFunc // cancels a startup in progress
+	over   chan struct{}      // closed when the process has fully stopped
+	told   atomic.Bool        // a stop was requested
 	broker atomic.Pointer[broker.Broker]
 }
 
@@ -62,20 +62,20 @@ func newNode(w *World, host hostID) *node {
 
 func (n *node) String() string { return fmt.Sprintf("node %d", n.host) }
 
-// running returns the process, nil while there is none.
+// running returns the process, or nil if the node is down.
 func (n *node) running() *life {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.life
 }
 
-// serves says that the process has started and clients can use it.
+// serves reports whether the process has started and accepts clients.
 func (n *node) serves() bool {
 	l := n.running()
 	return l != nil && l.broker.Load() != nil
 }
 
-// start runs a process on what the disk holds.
+// start starts a process on the node's disk.
 func (n *node) start() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -95,20 +95,20 @@ func (n *node) start() {
 	n.w.spawn(func() { n.live(ctx, l) })
 }
 
-// live is a process from its start to its end.
+// run runs a process from start to exit.
 func (n *node) live(ctx context.Context, l *life) {
 	defer close(l.over)
 	n.w.spawn(func() { n.watch(l) })
 	b, err := broker.Open(ctx, n.options(l))
 	if err != nil {
-		n.ended(l, fmt.Errorf("does not start: %w", err))
+		n.ended(l, fmt.Errorf("failed to start: %w", err))
 		return
 	}
 	n.w.event("%v serves", n)
 	l.broker.Store(b)
 	select {
 	case <-b.Failed():
-		n.ended(l, fmt.Errorf("has failed: %w", b.Err()))
+		n.ended(l, fmt.Errorf("failed: %w", b.Err()))
 	case <-ctx.Done():
 	}
 	if err := b.Close(); err != nil && n.running() == l && !l.disk.Crashed() {
@@ -116,7 +116,7 @@ func (n *node) live(ctx context.Context, l *life) {
 	}
 }
 
-// watch ends a process whose power goes by itself.
+// watch crashes a process whose scheduled power failure has occurred.
 func (n *node) watch(l *life) {
 	select {
 	case <-l.disk.Down():
@@ -128,13 +128,14 @@ func (n *node) watch(l *life) {
 	}
 }
 
-// ended judges a process that ended by itself: only what was done to it may be the reason. It comes back as after a power failure.
+// handleExit checks a process that exited by itself: only an injected failure may be the cause. The node then restarts
+// as after a power failure.
 func (n *node) ended(l *life, err error) {
 	n.mu.Lock()
 	mine, excuse := n.life == l, n.excuse
 	n.mu.Unlock()
 	switch {
-	case !mine, l.told.Load(), l.disk.Crashed(): // it was told to, or watch sees to it
+	case !mine, l.told.Load(), l.disk.Crashed(): // a stop was requested, or watch handles it
 	case excuse != nil && errors.Is(err, excuse):
 		n.w.event("%v %v", n, err)
 		n.crash(n.w.random.loss())
@@ -144,17 +145,17 @@ func (n *node) ended(l *life, err error) {
 	}
 }
 
-// unstopped judges a process that did not stop in order.
+// checkStopError checks the error of a process that did not shut down cleanly.
 func (n *node) unstopped(l *life, err error) {
 	n.mu.Lock()
 	excuse := n.excuse
 	n.mu.Unlock()
 	if excuse == nil || !errors.Is(err, excuse) {
-		n.w.violate("%v does not stop in order: %v", n, err)
+		n.w.violate("%v did not shut down cleanly: %v", n, err)
 	}
 }
 
-// options are the settings of a node, with bounds that let a simulation reach them.
+// options returns a node's settings, with limits low enough for a simulation to reach.
 func (n *node) options(l *life) broker.Options {
 	host := addressOf(n.host, 0).Addr().String()
 	o := broker.Options{
@@ -180,20 +181,21 @@ func (n *node) options(l *life) broker.Options {
 	if n.w.profile.noSync {
 		o.FS = hasty{l.disk}
 	}
-	for i := range n.w.profile.nodes { // the founders, whoever is there today
+	for i := range n.w.profile.nodes { // the initial voters, regardless of the current nodes
 		o.Voters = append(o.Voters, broker.Voter{NodeID: int32(i + 1), Address: addressOf(hostID(i+1), controllerPort).String()})
 	}
 	return o
 }
 
-// hook makes the disk slow where logs are written; whoever waits for that waits in channels.
+// hook slows down log syncs. Goroutines that wait for them block on channels.
 func (n *node) hook(op vfs.Op) {
 	if op.Kind == vfs.OpSync && strings.Contains(op.Name, "/log/") {
 		time.Sleep(time.Duration(n.slow.Load()))
 	}
 }
 
-// crash ends the process at once. Loss is what the disk forgets; only with a process crash the system lives on.
+// crash ends the process immediately. loss selects the data that the disk loses; the kernel survives only a process
+// crash.
 func (n *node) crash(loss vfs.Loss) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -209,21 +211,22 @@ func (n *node) crash(loss vfs.Loss) bool {
 	return true
 }
 
-// forget takes away what a node's shards have learned in its last life, if that is how this simulation is broken. It needs mu.
+// forget rolls a node's shards back to the start of its last run, if the amnesia bug is injected. The caller must hold
+// mu.
 func (n *node) forget() {
 	if !n.w.profile.amnesia {
 		return
 	}
 	if n.past != nil {
 		if err := copyTree(n.disk, n.past, "data/shards"); err != nil {
-			n.w.violate("%v can't forget: %v", n, err)
+			n.w.violate("%v: injecting amnesia failed: %v", n, err)
 		}
 	}
 	whole := n.disk
 	n.disk, n.past = whole.Reboot(vfs.ProcessCrash), whole.Reboot(vfs.ProcessCrash)
 }
 
-// stop ends the process in order.
+// stop shuts the process down cleanly.
 func (n *node) stop() {
 	l := n.running()
 	if l == nil {
@@ -242,7 +245,7 @@ func (n *node) stop() {
 	}
 }
 
-// harm does something to the disk of a running process, which may end because of it.
+// inject applies a fault to the disk of a running process, which may exit because of it.
 func (n *node) harm(excuse error, f func(disk *vfs.Fault)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -252,7 +255,7 @@ func (n *node) harm(excuse error, f func(disk *vfs.Fault)) {
 	}
 }
 
-// calm ends what was done to the machine.
+// calm clears the faults injected into the machine.
 func (n *node) calm() {
 	n.slow.Store(0)
 	n.skew.Store(0)

@@ -17,8 +17,8 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-// operator is who adds machines to the cluster, takes others away and says who votes, by the verbs of the command line. It does one
-// thing after another, and goes on with each until it is done, whatever befalls the cluster meanwhile.
+// operator adds and removes machines and changes the voters, with the same admin operations as the command line. It
+// runs one operation at a time and retries each until it succeeds, despite any faults.
 type operator struct {
 	w     *World
 	kafka *kafka
@@ -29,7 +29,7 @@ func newOperator(w *World, number int) *operator {
 	return &operator{w: w, kafka: w.newKafka("operator", number)}
 }
 
-// begin does something unless the operator is busy.
+// begin starts an operation unless the operator is busy.
 func (o *operator) begin(do func()) {
 	if o.busy.CompareAndSwap(false, true) {
 		o.w.undertake(func() {
@@ -40,8 +40,8 @@ func (o *operator) begin(do func()) {
 	}
 }
 
-// errNotYet says that something is under way.
-var errNotYet = errors.New("it is not done yet")
+// errNotYet means that an operation is still in progress.
+var errNotYet = errors.New("still in progress")
 
 // try sends a request once. It may fail, or take effect without a response.
 func (o *operator) try(what string, request func(ctx context.Context, c admin.Cluster) error) {
@@ -52,7 +52,7 @@ func (o *operator) send(request func(ctx context.Context, c admin.Cluster) error
 	return o.kafka.with(o.kafka.anybody(), func(ctx context.Context, c *kafkaConn) error { return request(ctx, admin.Cluster{Requestor: c}) })
 }
 
-// until asks some node for something again and again, until there is no error.
+// until sends a request to random nodes until it succeeds.
 func (o *operator) until(what string, ask func(ctx context.Context, c admin.Cluster) error) bool {
 	for deadline := time.Now().Add(2 * o.w.profile.patience); ; {
 		err := o.send(ask)
@@ -61,7 +61,7 @@ func (o *operator) until(what string, ask func(ctx context.Context, c admin.Clus
 			return true
 		}
 		if time.Now().After(deadline) {
-			o.w.violate("the operator has no success: %s: %v", what, err)
+			o.w.violate("operator timed out waiting until %s: %v", what, err)
 		}
 		if !o.w.sleep(200*time.Millisecond + time.Duration(o.kafka.rng.Int64N(int64(200*time.Millisecond)))) {
 			return false
@@ -69,14 +69,14 @@ func (o *operator) until(what string, ask func(ctx context.Context, c admin.Clus
 	}
 }
 
-// join lets another machine come, unless there are two more already than there were at first.
+// join adds a machine, unless the cluster already has two more than at the start.
 func (w *World) join(rng *rand.Rand) {
 	if len(w.nodes()) < w.profile.nodes+2 && !w.staff.busy.Load() {
 		w.add(rng)
 	}
 }
 
-// spare adds a machine if the cluster has no more than a shard needs.
+// ensureSpare adds a machine if the cluster has only as many as a shard needs.
 func (o *operator) spare() {
 	if w := o.w; len(w.nodes()) == w.profile.nodes {
 		for n := w.add(o.kafka.rng); !n.serves() && w.sleep(100*time.Millisecond); {
@@ -84,8 +84,8 @@ func (o *operator) spare() {
 	}
 }
 
-// add starts a machine with an empty disk: it gets a shard to lead, and replicas of those that others give up. Its id may be that of
-// one that has gone.
+// add starts a machine with an empty disk. It gets a shard to lead, and replicas that others give up. Its id may be
+// that of a removed node.
 func (w *World) add(rng *rand.Rand) *node {
 	var free []hostID
 	nodes := w.nodes()
@@ -103,8 +103,8 @@ func (w *World) add(rng *rand.Rand) *node {
 	return n
 }
 
-// retire takes a machine away for good, if need be after another one has come: its vote and its replicas go to others first. As with
-// a disk that is replaced, that happens once.
+// retire removes a machine permanently, adding another one first if necessary. Its vote and its replicas move to other
+// nodes first. Like a disk replacement, this happens at most once.
 func (w *World) retire(rng *rand.Rand) {
 	if w.gone || w.staff.busy.Load() {
 		return
@@ -112,7 +112,7 @@ func (w *World) retire(rng *rand.Rand) {
 	w.gone = true
 	leaving := faults.Pick(rng, w.nodes()...)
 	w.staff.begin(func() {
-		w.event("%v is to leave", leaving)
+		w.event("%v will leave", leaving)
 		w.staff.spare()
 		w.staff.retire(leaving)
 	})
@@ -129,13 +129,13 @@ func (o *operator) retire(n *node) {
 		err := errors.Join(undrain(ctx, c, id), c.RemoveNode(ctx, id))
 		nodes, failed := c.Nodes(ctx)
 		if failed == nil && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.ID == id }) {
-			return nil // it may have been removed before, without an answer
+			return nil // an earlier attempt may have succeeded without a response
 		}
 		return errors.Join(err, failed)
 	})
 }
 
-// drain succeeds when a node can be stopped.
+// drain drains a node and succeeds once the node can be stopped.
 func drain(ctx context.Context, c admin.Cluster, id int32) error {
 	if err := undrain(ctx, c, id); err != nil {
 		return err
@@ -196,7 +196,7 @@ func (w *World) reassign(rng *rand.Rand) {
 	o.begin(func() {
 		rng := o.kafka.rng
 		for range 2 + rng.IntN(3) {
-			var replicas []int32 // none: cancel
+			var replicas []int32 // empty cancels the reassignment
 			if hosts := w.hosts(); rng.IntN(3) > 0 {
 				for _, i := range rng.Perm(len(hosts))[:3] {
 					replicas = append(replicas, int32(hosts[i]))
@@ -215,11 +215,12 @@ func (w *World) reassign(rng *rand.Rand) {
 	})
 }
 
-// changeVoters lets another node vote in the metadata quorum, or one of more than three only follow.
+// changeVoters makes a node a voter of the metadata quorum, or demotes it to an observer if there are more than three
+// voters.
 func (w *World) changeVoters(rng *rand.Rand) {
 	n := w.victim(rng)
 	w.staff.begin(func() {
-		w.staff.until(fmt.Sprintf("%v may vote or not", n), func(ctx context.Context, c admin.Cluster) error {
+		w.staff.until(fmt.Sprintf("the voter status of %v is changed", n), func(ctx context.Context, c admin.Cluster) error {
 			q, err := c.Quorum(ctx)
 			votes := slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == int32(n.host) })
 			if err != nil || votes && len(q.Voters) <= 3 {

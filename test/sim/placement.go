@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-// rackOf is a machine's rack, "" in a simulation without racks.
+// rackOf returns a machine's rack, or "" in a simulation without racks.
 func (w *World) rackOf(host hostID) string {
 	if w.seed%2 == 1 {
 		return ""
@@ -22,8 +22,8 @@ func (w *World) rackOf(host hostID) string {
 	return fmt.Sprint("rack-", (host-1)%3)
 }
 
-// converges checks that the cluster, left to itself, ends fully replicated, rack-safe and balanced. The operator only
-// withdraws the explicit assignments. The checks use Kafka's metadata and the disks, not the placement policy.
+// converges checks that the cluster, without intervention, ends fully replicated, rack-safe and balanced. The operator
+// only withdraws the explicit assignments. The checks use Kafka's metadata and the disks, not the placement policy.
 func (w *World) converges() bool {
 	o := w.staff
 	defer o.kafka.close()
@@ -99,8 +99,8 @@ func (w *World) checkShards(shards []kmsg.MetadataResponseTopicPartition) error 
 	return nil
 }
 
-// checkBalance compares the nodes of each rack, because racks of different sizes force a skew between them. With
-// fewer racks than replicas, a node that is alone in its rack holds every shard, and the same is true.
+// checkBalance compares the nodes within each rack, because racks of different sizes force a skew between racks. This
+// also covers clusters with fewer racks than replicas, where a node that is alone in its rack holds every shard.
 func (w *World) checkBalance(shards []kmsg.MetadataResponseTopicPartition) error {
 	byRack, leaders := map[string][]int{}, []int{}
 	for _, n := range w.nodes() {

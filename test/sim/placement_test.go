@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestSimConvergesAfterMoves: cancelled drains, overlapping reassignments and removals, with crashes in between.
+// TestSimConvergesAfterMoves runs cancelled drains, overlapping reassignments and removals, with crashes in between.
 func TestSimConvergesAfterMoves(t *testing.T) {
 	for seed := uint64(1); seed <= 4; seed++ {
 		p := NewProfile(seed)
@@ -81,7 +81,7 @@ func TestDrainWaitsForRocketMQRoutes(t *testing.T) {
 // TestBalancerMovesOneShardAtATime also checks that it waits while a node is down.
 func TestBalancerMovesOneShardAtATime(t *testing.T) {
 	script(t, func(w *World, _ *clients) {
-		// observe returns the most shards that move at once until the plan is empty or the time is up.
+		// observe returns the maximum number of concurrent shard moves, until the plan is empty or the time is up.
 		observe := func(limit time.Duration) (most int) {
 			for end, done := time.Now().Add(limit), false; !done && time.Now().Before(end) && w.sleep(50*time.Millisecond); {
 				w.staff.try("report", func(ctx context.Context, c admin.Cluster) error {

@@ -8,13 +8,13 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// plain is a Kafka producer without idempotence: a record that it sends again, because it got no answer, may be there twice. Some it
-// does not send again.
+// plainProducer is a Kafka producer without idempotence. A record that it resends after a missing response may be
+// stored twice. It does not resend every record.
 type plain struct {
 	c      *clients
 	kafka  *kafka
 	name   string
-	number uint64 // of the last record
+	number uint64 // number of the last record
 }
 
 func newPlain(c *clients, number int) *plain {
@@ -33,7 +33,7 @@ func (p *plain) run() {
 	}
 }
 
-// send sends a record until it is acknowledged, or until the producer has enough of it.
+// send sends a record until it is acknowledged or the producer gives up.
 func (p *plain) send(partition int32, r history.Record) {
 	batch := message.Build([]message.Record{{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()}}, message.BuildOptions{})
 	for {

@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// popper is a RocketMQ consumer that pops tasks. It acknowledges most, changes the invisible time of some, and forgets others. It asks any
-// node, so most of its requests are forwarded.
+// popper is a RocketMQ POP consumer of tasks. It acknowledges most, changes the invisible time of some, and ignores the
+// others. It connects to any node, so most of its requests are forwarded.
 type popper struct {
 	*rocket
 	tasks *tasks
@@ -37,7 +37,7 @@ func (p *popper) run() {
 		for _, m := range p.pop(faults.Pick(p.rng, queues...), 1+p.rng.IntN(8), invisible, 100*time.Millisecond) {
 			switch n := p.rng.IntN(10); {
 			case n < 2:
-				_ = p.hide(m, faults.Pick(p.rng, 0, 200*time.Millisecond, 3*time.Second)) // the history has both outcomes
+				_ = p.hide(m, faults.Pick(p.rng, 0, 200*time.Millisecond, 3*time.Second)) // the history allows both outcomes
 			case n < 9 && !m.task.hopeless():
 				_ = p.ack(m) // as above
 			}
@@ -45,12 +45,12 @@ func (p *popper) run() {
 	}
 }
 
-// aboutTasks is a request of the group about a queue.
+// taskRequest builds a request of the task group for a queue.
 func aboutTasks(code remoting.RequestCode, q client.Queue) *remoting.Command {
 	return remoting.NewRequest(code).Field("consumerGroup", taskGroup).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).Field("bname", q.Broker)
 }
 
-// pop returns nothing if it fails.
+// pop returns nil on failure.
 func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (got []*popped) {
 	request := aboutTasks(remoting.PopMessage, q).IntField("maxMsgNums", int64(count)).IntField("invisibleTime", invisible.Milliseconds()).
 		IntField("pollTime", wait.Milliseconds()).IntField("initMode", remoting.PopFromMin)
@@ -70,7 +70,7 @@ func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (
 	for body := answer.Body; len(body) > 0; {
 		m, rest, err := remoting.DecodeMessage(body)
 		if err != nil {
-			p.c.w.violate("leases: the answer to a pop is malformed: %v", err)
+			p.c.w.violate("leases: malformed pop response: %v", err)
 			return nil
 		}
 		handle.QueueID, handle.Offset, body = m.QueueID, m.QueueOffset, rest
@@ -84,7 +84,8 @@ func (p *popper) ack(m *popped) error {
 	return p.tasks.accept(m.delivery, func() error { return p.settle(m, aboutTasks(remoting.AckMessage, m.queue)) })
 }
 
-// hide changes the invisible time. Until that is confirmed, only the earlier of the two ends is promised.
+// changeInvisibleTime changes the invisible time. Until that is confirmed, only the earlier of the two deadlines is
+// guaranteed.
 func (p *popper) hide(m *popped, invisible time.Duration) error {
 	until := time.Now().Add(invisible)
 	if until.Before(m.until) {

@@ -11,17 +11,17 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// producer is an idempotent Kafka producer: it sends a batch again and again, always the same, until it is told what became of it. Now
-// and then it also sends one again that was acknowledged, as a network may that delivers a packet late.
+// producer is an idempotent Kafka producer. It resends the same batch until it learns the outcome. Occasionally it also
+// resends an acknowledged batch, like a network that delivers a packet late.
 type producer struct {
 	c         *clients
 	kafka     *kafka
 	name      string
-	number    uint64 // of the last record
+	number    uint64 // number of the last record
 	id        int64
 	epoch     int16
-	sequences map[int32]int32 // by partition: of the next record
-	givesUp   int             // at one in so many failures; 0: never
+	sequences map[int32]int32 // next sequence number, by partition
+	givesUp   int             // gives up on one in this many failures; 0 means never
 }
 
 func newProducer(c *clients, number int) *producer {
@@ -43,7 +43,7 @@ func (p *producer) run() {
 	}
 }
 
-// send has a batch of so many records stored.
+// send produces a batch of count records.
 func (p *producer) send(partition int32, count int) {
 	w, first := p.c.w, p.number+1
 	var records []message.Record
@@ -61,8 +61,8 @@ func (p *producer) send(partition int32, count int) {
 	})
 }
 
-// deliver sends a batch until it is acknowledged, and says once where it is. It returns false if nobody knows whether the batch is stored:
-// then the producer can't go on with its sequence.
+// deliver sends a batch until it is acknowledged, and reports its offset once. It returns false if the outcome is
+// unknown, in which case the producer cannot continue its sequence.
 func (p *producer) deliver(partition int32, records []message.Record, acknowledged func(offset int64)) bool {
 	w := p.c.w
 	batch := message.Build(records, message.BuildOptions{Producer: &message.Producer{ID: p.id, Epoch: p.epoch, Sequence: p.sequences[partition]}})
@@ -73,15 +73,15 @@ func (p *producer) deliver(partition int32, records []message.Record, acknowledg
 			if told == history.None {
 				acknowledged(offset)
 			} else if offset != told {
-				w.violate("%s is told offset %d for a batch on queue %d that is at %d", p.name, offset, partition, told)
+				w.violate("%s got offset %d for a batch on queue %d that is stored at %d", p.name, offset, partition, told)
 			}
 			if told = offset; p.kafka.rng.IntN(10) > 0 {
 				return true
 			}
-			continue // once more
+			continue // resend it
 		}
 		if errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.UnknownProducerID) || errors.Is(err, kerr.InvalidProducerEpoch) {
-			w.violate("%s is refused a batch on queue %d that follows its last one: %v", p.name, partition, err)
+			w.violate("%s: an in-sequence batch on queue %d was rejected: %v", p.name, partition, err)
 		}
 		if !p.kafka.pause() || p.givesUp > 0 && p.kafka.rng.IntN(p.givesUp) == 0 {
 			return false

@@ -11,50 +11,50 @@ import (
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
-// Profile is what a seed decides about a simulation before it begins.
+// Profile holds the parameters of a simulation, derived from its seed.
 type Profile struct {
 	nodes       int
 	partitions  int32
-	delay       time.Duration  // of a packet, at most
-	diskTime    time.Duration  // of a sync, while no fault makes it slow
-	duration    time.Duration  // of the faults
-	pace        time.Duration  // two faults lie at most this far apart
-	downtime    time.Duration  // at most, before a crashed node starts again
-	patience    time.Duration  // for service when the faults have ended
-	producers   int            // idempotent ones
-	plain       int            // producers that are not
-	members     int            // of a group that divides the topic among them
+	delay       time.Duration  // maximum packet delay
+	diskTime    time.Duration  // duration of a sync without faults
+	duration    time.Duration  // duration of the fault phase
+	pace        time.Duration  // maximum time between two faults
+	downtime    time.Duration  // maximum time before a crashed node restarts
+	patience    time.Duration  // time allowed for recovery after the faults
+	producers   int            // idempotent producers
+	plain       int            // non-idempotent producers
+	members     int            // members of a classic consumer group
 	consumers   int            // members of a group of the consumer protocol (KIP-848)
-	retriers    int            // consumers that fail; 0 or 1
-	updaters    int            // producers of the compacted topic; 0: there is none
-	rocketTable bool           // RocketMQ clients write and read it, too
+	retriers    int            // consumers that fail messages; 0 or 1
+	updaters    int            // producers of the compacted topic; 0 means no such topic
+	rocketTable bool           // RocketMQ clients also use the compacted topic
 	segment     time.Duration  // segment.ms of the compacted topic
 	deletions   time.Duration  // delete.retention.ms of the compacted topic
 	cleaning    time.Duration  // log.cleaner.backoff.ms
-	transactors int            // producers of transactions, each with an id of its own
-	rivals      int            // transformers that have one transactional id together
+	transactors int            // transactional producers, each with its own id
+	rivals      int            // transformers that share one transactional id
 	processors  int            // transformers that are members of a group
-	poppers     int            // consumers that pop tasks
-	sharers     int            // members of the same group that are Kafka's share consumers
-	think       time.Duration  // at most, between two batches of a client
-	weights     faults.Weights // of faults
-	copied      bool           // the cluster begins on copies of its disks, see World.restore
+	poppers     int            // POP consumers of tasks
+	sharers     int            // Kafka share consumers in the same group
+	think       time.Duration  // maximum pause between a client's batches
+	weights     faults.Weights // fault weights
+	copied      bool           // the cluster starts from copies of its disks; see World.restore
 
 	// smallSegments makes logs roll and drop segments, so that there are sidecars and packs.
 	smallSegments bool
 
-	// Deliberate breakages. A simulation with one of them must fail.
+	// Injected bugs. A simulation with one of them must fail.
 	breaks      rocketcore.InjectedFaults
 	groupFaults group.InjectedFaults
 	txnFaults   txn.InjectedFaults
 	noSync      bool // group commits of shards are not synced
-	noRepair    bool // corruption is detected and not repaired
-	amnesia     bool // nodes come back with the shards that they had when they started the last time, and vote
+	noRepair    bool // corruption is detected but not repaired
+	amnesia     bool // nodes restart with their shards as of their previous start, and still vote
 
 	clockError time.Duration // how early a timer may fire, because clocks may be wrong
 }
 
-// NewProfile draws one.
+// NewProfile generates the profile of a seed.
 func NewProfile(seed uint64) *Profile {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	p := &Profile{
@@ -84,19 +84,20 @@ func NewProfile(seed uint64) *Profile {
 	return p
 }
 
-// tableByBoth says whether there is a compacted topic that clients of both protocols use.
+// tableByBoth reports whether clients of both protocols use a compacted topic.
 func (p *Profile) tableByBoth() bool { return p.updaters > 0 && p.rocketTable }
 
-// ledger says whether there are transactions.
+// ledger reports whether the simulation has transactions.
 func (p *Profile) ledger() bool { return p.transactors+p.rivals+p.processors > 0 }
 
-// idle leaves the cluster to those that are always there: one consumer, and one producer each of delayed and transactional messages.
+// idle keeps only the clients that always run: one consumer, and one producer each of delayed and transactional
+// messages.
 func (p *Profile) idle() {
 	p.producers, p.plain, p.members, p.consumers, p.retriers, p.updaters, p.transactors, p.rivals, p.processors = 0, 0, 0, 0, 0, 0, 0, 0, 0
 	p.poppers, p.sharers = 0, 0
 }
 
-// only makes some faults happen and no others.
+// only enables the named faults and disables all others.
 func (p *Profile) only(names ...string) {
 	for i, f := range allFaults {
 		p.weights[i] = 0
@@ -107,17 +108,17 @@ func (p *Profile) only(names ...string) {
 	p.believeClocks()
 }
 
-// believeClocks sets how far clocks can be trusted: fully, unless they are among the faults.
+// setClockError sets the tolerated clock error, which is zero unless clock faults are enabled.
 func (p *Profile) believeClocks() {
 	p.clockError = 0
 	for i, f := range allFaults {
 		if f.name == "clock" && p.weights[i] > 0 {
-			p.clockError = 6 * time.Second // a log believes a clock that is 5 s ahead of the others'
+			p.clockError = 6 * time.Second // a log trusts a clock that is up to 5 s ahead of the others
 		}
 	}
 }
 
-// groups are the settings of group coordinators, with times that a simulation lives to see.
+// groups returns the group coordinator settings, with timeouts short enough for a simulation.
 func (p *Profile) groups() group.Options {
 	return group.Options{
 		MinSessionTimeout: time.Second, InitialRebalanceDelay: 100 * time.Millisecond,

@@ -72,7 +72,7 @@ func TestRoutineOperationsLogNoWarnings(t *testing.T) {
 	}
 }
 
-// setupWarnings are true of the simulated setup, whatever the operator does.
+// setupWarnings are caused by the simulated setup, regardless of the operator's actions.
 var setupWarnings = []string{
 	"docs/security.md#close-an-open-cluster", // there is no authentication
 	"need vipChannelEnabled=false",           // the network has no ephemeral ports
@@ -159,8 +159,8 @@ func (r *routine) replaceDisk(n *node) {
 	r.restart(n)
 }
 
-// copySlowly replaces a disk, and holds up the copies of the shards as if they were large. The node must start and serve
-// requests in the meantime.
+// copySlowly replaces a disk and delays the shard copies as if they were large. The node must start and serve requests
+// in the meantime.
 func (r *routine) copySlowly(n *node) {
 	r.wipe(n)
 	n.start()

@@ -8,9 +8,9 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// restore puts all nodes on copies of their disks that were made one after another, while records were written, and starts the one with
-// the youngest copy last. So it is with volume snapshots. What was written since the first copy may be there or not; the history says that
-// nobody was promised anything.
+// restore restarts all nodes from disk copies made one after another while records were being written, as with volume
+// snapshots. The node with the newest copy starts last. Records written since the first copy may be lost, so the
+// history does not record them as acknowledged.
 func (w *World) restore(c *clients) bool {
 	nodes := w.nodes()
 	copies := make([]*vfs.Fault, len(nodes))
@@ -42,17 +42,17 @@ func (w *World) restore(c *clients) bool {
 	return w.awaitNodes(nodes...)
 }
 
-// fill writes records that nobody is promised.
+// fill writes records that the history does not record as acknowledged.
 func (w *World) fill(c *clients, round uint64) bool {
 	const each = 30
 	for partition := range w.profile.partitions {
 		for i := range uint64(each) {
 			r := history.Record{Producer: "copied-" + queueName(partition).Name, Number: round*each + i + 1}
 			batch := message.Build([]message.Record{{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()}}, message.BuildOptions{})
-			if !c.insist("a record can't be written", func() error {
+			if !c.insist("writing a record failed", func() error {
 				w.log(r.Producer, history.Event{Verb: history.Send, Record: r})
 				_, err := c.admin.produce(partition, batch)
-				w.log(r.Producer, history.Event{Verb: history.Fail, Record: r, Words: "it may be copied or not"})
+				w.log(r.Producer, history.Event{Verb: history.Fail, Record: r, Words: "may be missing from the copy"})
 				return err
 			}) {
 				return false
@@ -62,13 +62,13 @@ func (w *World) fill(c *clients, round uint64) bool {
 	return w.sleep(time.Second)
 }
 
-// awaitNodes waits until nodes serve and have all that they should.
+// awaitNodes waits until the nodes are serving and have caught up.
 func (w *World) awaitNodes(nodes ...*node) bool {
 	deadline := time.Now().Add(w.profile.patience)
 	for _, n := range nodes {
 		for !n.serves() {
 			if time.Now().After(deadline) {
-				w.violate("%v does not serve within %v", n, w.profile.patience)
+				w.violate("%v did not start serving within %v", n, w.profile.patience)
 			}
 			if !w.sleep(50 * time.Millisecond) {
 				return false

@@ -14,17 +14,17 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// retrier is a RocketMQ consumer that can't cope with some of the messages. It sends them back, gets them again, and in the end
-// they are dead letters. It forgets how far it was as often as it can, and so says the same failure more than once.
+// retrier is a RocketMQ consumer that fails some messages. It sends them back and receives them again, until they
+// become dead letters. It loses its position as often as it can, so it reports the same failure more than once.
 //
-// To the judge each copy is a record that the retrier sends: the second failure of a/7 is a~2/7.
+// In the history, each retry copy is a record that the retrier sends: the second failure of a/7 is a~2/7.
 type retrier struct {
 	*rocket
-	told map[string]bool         // whose copies the judge knows to be there once
-	came map[history.Record]bool // by copy: false as long as it must still come
+	told map[string]bool         // producers whose copies the history expects exactly once
+	came map[history.Record]bool // by copy: false until it has been received
 }
 
-// What the retrier consumes for, and where its failures go.
+// The retrier's group, and the topics for its failures.
 const (
 	retryGroup = "returns"
 	retryTopic = "%RETRY%" + retryGroup
@@ -40,7 +40,7 @@ func (r *retrier) run() {
 	defer r.close()
 	w := r.c.w
 	w.log(r.name, history.Event{Verb: history.Join, Group: retryGroup})
-	var deadline time.Time // for what is owed when the faults are over
+	var deadline time.Time // for the copies still missing after the faults
 	for w.ctx.Err() == nil {
 		if r.c.over() {
 			owed := r.owed()
@@ -51,7 +51,7 @@ func (r *retrier) run() {
 				deadline = time.Now().Add(w.profile.patience / 2)
 			}
 			if time.Now().After(deadline) {
-				w.violate("messages that have failed do not come again: %v", owed)
+				w.violate("failed messages were not redelivered: %v", owed)
 			}
 		}
 		queues, _ := r.queues(topic)
@@ -63,7 +63,7 @@ func (r *retrier) run() {
 	}
 }
 
-// owed are the copies that must still come.
+// missing returns the copies that have not been received yet.
 func (r *retrier) owed() (copies []history.Record) {
 	for c, came := range r.came {
 		if !came {
@@ -73,7 +73,7 @@ func (r *retrier) owed() (copies []history.Record) {
 	return copies
 }
 
-// visit reads on in one queue.
+// visit consumes from one queue.
 func (r *retrier) visit(q client.Queue) {
 	w, queue := r.c.w, history.Queue{Topic: q.Topic, Name: fmt.Sprintf("%s:%d", q.Broker, q.Number)}
 	w.log(r.name, history.Event{Verb: history.Ask, Group: retryGroup, Queue: queue})
@@ -99,7 +99,7 @@ func (r *retrier) visit(q client.Queue) {
 		next = m.Offset + 1
 	}
 	if r.rng.IntN(3) == 0 {
-		return // and all that again
+		return // skip the commit, so that the messages are consumed again
 	}
 	w.log(r.name, history.Event{Verb: history.Commit, Group: retryGroup, Queue: queue, Offset: next})
 	if r.commit(q, next) == nil {
@@ -107,7 +107,7 @@ func (r *retrier) visit(q client.Queue) {
 	}
 }
 
-// consume returns false when a message has failed and nobody has taken note of it.
+// consume returns false if a message failed and could not be sent back.
 func (r *retrier) consume(q client.Queue, m *client.Message) bool {
 	w, original := r.c.w, r.c.named(string(m.Body))
 	if m.Reconsumed >= failures(original) {
@@ -120,7 +120,7 @@ func (r *retrier) consume(q client.Queue, m *client.Message) bool {
 	}
 	w.log(r.name, history.Event{Verb: history.Send, Record: failed})
 	if err := r.sendBack(q, m); err != nil {
-		w.event("%s: %v is not sent back: %v", r.name, failed, err)
+		w.event("%s: sending back %v failed: %v", r.name, failed, err)
 		return false
 	}
 	w.log(r.name, history.Event{Verb: history.Ack, Record: failed, Offset: history.None})
@@ -131,7 +131,8 @@ func (r *retrier) consume(q client.Queue, m *client.Message) bool {
 	return true
 }
 
-// failures is how often the consumption of a record fails. Plain producers' records may be there twice, and would fail twice as often.
+// failures returns how often the consumption of a record fails. Records of plain producers never fail, because they may
+// be stored twice and would fail twice as often.
 func failures(r history.Record) int32 {
 	if !strings.HasPrefix(r.Producer, "plain") {
 		switch r.Number % 16 {
@@ -144,12 +145,12 @@ func failures(r history.Record) int32 {
 	return 0
 }
 
-// copyOf names the copy that a record's n-th failure makes.
+// copyOf returns the name of the copy created by a record's n-th failure.
 func copyOf(r history.Record, n int32) history.Record {
 	return history.Record{Producer: fmt.Sprintf("%s~%d", r.Producer, n), Number: r.Number}
 }
 
-// copied names a message, which may be a copy.
+// recordOf returns the record name of a message, which may be a retry copy.
 func (c *clients) copied(m *client.Message) history.Record {
 	record := c.named(string(m.Body))
 	if m.Reconsumed > 0 {
@@ -172,7 +173,7 @@ func (r *retrier) sendBack(q client.Queue, m *client.Message) error {
 	})
 }
 
-// offsets is a request about the group's progress.
+// offsetRequest builds a request about the group's committed offset.
 func offsets(code remoting.RequestCode, q client.Queue) *remoting.Command {
 	return remoting.NewRequest(code).Field("consumerGroup", retryGroup).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).
 		Field("bname", q.Broker)
@@ -201,7 +202,7 @@ func (r *retrier) commit(q client.Queue, offset int64) error {
 	})
 }
 
-// auditor reads what became of the retrier's failures.
+// auditor reads the retrier's retry and dead-letter topics.
 type auditor struct {
 	*rocket
 	next map[history.Queue]int64
@@ -211,14 +212,14 @@ func newAuditor(c *clients, number int) *auditor {
 	return &auditor{newRocket(c, "audit", number), map[history.Queue]int64{}}
 }
 
-// audit reads all queues of failures to their present ends.
+// audit reads all retry and dead-letter queues to their current ends.
 func (a *auditor) audit() bool {
 	var queues []client.Queue
 	for _, name := range []string{retryTopic, deadTopic} {
-		if !a.c.insist("the queues of "+name+" can't be told", func() error {
+		if !a.c.insist("listing the queues of "+name+" failed", func() error {
 			of, err := a.queues(name)
 			if refused := (*client.Refused)(nil); errors.Is(err, errNoQueue) || errors.As(err, &refused) && refused.Code == remoting.TopicNotExist {
-				return nil // nothing has failed
+				return nil // no message has failed
 			}
 			queues = append(queues, of...)
 			return err
@@ -235,7 +236,7 @@ func (a *auditor) read(q client.Queue) bool {
 		a.c.w.log(a.name, history.Event{Verb: history.Start, Queue: queue})
 	}
 	for more := true; more; {
-		if !a.c.insist("a queue of failures can't be read", func() error {
+		if !a.c.insist("reading a retry or dead-letter queue failed", func() error {
 			page, err := a.pull(q, a.next[queue])
 			for i := range page.Messages {
 				m := &page.Messages[i]

@@ -18,7 +18,7 @@ import (
 type rocket struct {
 	c       *clients
 	name    string
-	number  uint64 // of the last record
+	number  uint64 // number of the last record
 	net     *attachment
 	rng     *rand.Rand
 	brokers map[string]*client.Client // by address
@@ -31,12 +31,12 @@ func newRocket(c *clients, name string, number int) *rocket {
 
 func (r *rocket) close() {
 	for _, b := range r.brokers {
-		_ = b.Close() // nobody waits for an answer
+		_ = b.Close() // no request is pending
 	}
 	clear(r.brokers)
 }
 
-// with calls f with a connection to an address, which is given up when f fails without an answer.
+// with calls f with a connection to an address, and closes the connection if f fails without a response.
 func (r *rocket) with(address string, f func(ctx context.Context, b *client.Client) error) error {
 	ctx, cancel := context.WithTimeout(r.c.w.ctx, patience)
 	defer cancel()
@@ -50,7 +50,7 @@ func (r *rocket) with(address string, f func(ctx context.Context, b *client.Clie
 	}
 	err := f(ctx, b)
 	if refused := (*client.Refused)(nil); err != nil && !errors.As(err, &refused) {
-		_ = b.Close() // err says more
+		_ = b.Close() // err is the relevant error
 		delete(r.brokers, address)
 	}
 	return err
@@ -60,10 +60,10 @@ func (r *rocket) anybody() string {
 	return addressOf(faults.Pick(r.rng, r.c.w.nodes()...).host, rocketPort).String()
 }
 
-// errNoQueue is what a route without queues says: a group that has never failed has brokers, but no topic for its failures.
-var errNoQueue = errors.New("there is no queue")
+// errNoQueue means that a route has no queues. A group without failures has brokers but no retry topic.
+var errNoQueue = errors.New("topic has no queues")
 
-// queues are a topic's, as some node says.
+// queues returns a topic's queues, from a random node.
 func (r *rocket) queues(topic string) (queues []client.Queue, err error) {
 	err = r.with(r.anybody(), func(ctx context.Context, b *client.Client) error {
 		queues, err = b.Queues(ctx, topic)
@@ -84,13 +84,13 @@ func (r *rocket) pull(q client.Queue, offset int64) (page client.Page, err error
 	return page, err
 }
 
-// next is the name of a new record.
+// next returns the name of a new record.
 func (r *rocket) next() history.Record {
 	r.number++
 	return history.Record{Producer: r.name, Number: r.number}
 }
 
-// send sends a record once. Whoever gets an error does not know whether it was stored.
+// send sends a record once. After an error, it is unknown whether the record was stored.
 func (r *rocket) send(q client.Queue, record history.Record, sysFlag int32, properties ...string) (answer *remoting.Command, err error) {
 	return r.sendBody(q, []byte(record.String()), sysFlag, properties...)
 }
@@ -112,7 +112,7 @@ func (r *rocket) sendBody(q client.Queue, body []byte, sysFlag int32, properties
 	return answer, err
 }
 
-// delayer sends messages that nobody may see before their time, and takes some of them back. It never sends one again.
+// delayer sends delayed messages, which must not be visible early, and recalls some of them. It never resends.
 type delayer struct{ *rocket }
 
 func newDelayer(c *clients, number int) delayer { return delayer{newRocket(c, "delayer", number)} }
@@ -149,7 +149,7 @@ func (d delayer) delay(q client.Queue) {
 	w.log(d.name, history.Event{Verb: history.Ack, Record: record, Offset: history.None})
 }
 
-// recall takes a message back. False without an error says that it was too late; with one, nobody knows.
+// recall recalls a message. false without an error means that it was too late; with an error, the outcome is unknown.
 func (d delayer) recall(q client.Queue, sent *remoting.Command) (bool, error) {
 	handle, delayed := sent.Fields.Get("recallHandle")
 	if !delayed {
@@ -166,7 +166,7 @@ func (d delayer) recall(q client.Queue, sent *remoting.Command) (bool, error) {
 	return err == nil, err
 }
 
-// decider sends half messages and decides about each, until the answer says that the decision holds.
+// decider sends half messages and commits or rolls back each one, retrying until the decision is confirmed.
 type decider struct{ *rocket }
 
 func newDecider(c *clients, number int) decider { return decider{newRocket(c, "decider", number)} }
@@ -187,7 +187,7 @@ func (d decider) prepare(q client.Queue) {
 	w, record := d.c.w, d.next()
 	w.log(d.name, history.Event{Verb: history.Send, Record: record})
 	answer, err := d.send(q, record, remoting.SysTransactionPrepared, "TRAN_MSG", "true", "PGROUP", d.name, "UNIQ_KEY", record.String())
-	if err != nil { // nobody will ever decide about it
+	if err != nil { // it will never be committed
 		w.log(d.name, history.Event{Verb: history.Withdraw, Record: record})
 		return
 	}
@@ -195,7 +195,7 @@ func (d decider) prepare(q client.Queue) {
 	number, id := fields.Int64("queueOffset"), fields.String("msgId")
 	_, position, err := remoting.ParseOffsetMessageID(id)
 	if err = errors.Join(fields.Err(), err); err != nil {
-		w.violate("the answer to a half message is malformed: %v", err)
+		w.violate("malformed response to a half message: %v", err)
 		return
 	}
 	decision := remoting.SysTransactionCommit
@@ -209,7 +209,7 @@ func (d decider) prepare(q client.Queue) {
 	}
 }
 
-// decide tells the shard's leader, whoever that is by now.
+// decide sends the decision to the shard's current leader.
 func (d decider) decide(q client.Queue, number, position int64, decision int32) bool {
 	for {
 		request := remoting.NewRequest(remoting.EndTransaction)
@@ -222,7 +222,7 @@ func (d decider) decide(q client.Queue, number, position int64, decision int32) 
 		if err == nil {
 			return true
 		}
-		d.c.w.event("%s: no decision: %v", d.name, err)
+		d.c.w.event("%s: ending the transaction failed: %v", d.name, err)
 		if !d.c.w.sleep(time.Duration(d.rng.Int64N(int64(200 * time.Millisecond)))) {
 			return false
 		}

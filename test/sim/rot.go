@@ -19,13 +19,13 @@ import (
 // scrubInterval lets a simulation see a few passes of the scrubber.
 const scrubInterval = 8 * time.Second
 
-// rotten is what bit rot has hit so far. It belongs to the goroutine that injects faults.
+// rotState records the corruption injected so far. The goroutine that injects faults owns it.
 type rotten struct {
 	logs    []rottenLog
-	entries map[frameID]bool // entries of which one copy was hit
-	// beyondPatch says that a file was hit that only a whole copy of another replica can replace.
+	entries map[frameID]bool // entries of which one copy is corrupt
+	// beyondPatch means that a corrupted file can be repaired only by a full copy of another replica.
 	beyondPatch bool
-	copying     []rottenLog // the replicas in which that happened
+	copying     []rottenLog // the replicas that need such a copy
 }
 
 type rottenLog struct {
@@ -38,8 +38,8 @@ type frameID struct {
 	index uint64
 }
 
-// writeScratch mixes short-lived records with the other clients' first ones. When they have expired, the nodes move the
-// rest of those segments into packs, which can then rot.
+// writeScratch mixes short-lived records with the other clients' first records. When they expire, the nodes move the
+// rest of those segments into packs, which can then be corrupted.
 func (c *clients) writeScratch() {
 	const partitions, records = 3, 24
 	b := c.w.newBulkWriter("scratch", 97)
@@ -52,8 +52,9 @@ func (c *clients) writeScratch() {
 	}
 }
 
-// rot flips a bit in one replica of a log, or in two at different places. Flips add up over a simulation, within what
-// a cluster promises to survive: no entry is hit twice, and every log keeps a source for a whole copy (see mayNeedCopy).
+// rot flips a bit in one replica of a log, or in two replicas at different positions. Flips accumulate during a
+// simulation, within what a cluster guarantees to survive: no entry is hit twice, and every log keeps a source for a
+// full copy (see mayNeedCopy).
 func (w *World) rot(rng *rand.Rand) {
 	nodes := w.nodes()
 	rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
@@ -65,8 +66,8 @@ func (w *World) rot(rng *rand.Rand) {
 	}
 }
 
-// flip hits a file of the log in dir, or of any log, and returns that log. It picks the kind of file first, so that
-// rare kinds get their share. It needs n.mu.
+// flip corrupts a file of the log in dir, or of any log if dir is empty, and returns that log. It picks the kind of
+// file first, so that rare kinds are covered. The caller must hold n.mu.
 func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 	durable := n.disk.Copy(vfs.DropUnsynced)
 	kinds := map[string][]string{}
@@ -88,7 +89,7 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 	if !ok || n.disk.FlipBit(file, off, rng.UintN(8)) != nil {
 		return dir
 	}
-	w.event("%v: a bit rots at byte %d of %s %s", n, off, kind, file)
+	w.event("%v: bit flipped at byte %d of %s %s", n, off, kind, file)
 	hit := rottenLog{n, logOf(file)}
 	if !slices.Contains(w.rotten.logs, hit) {
 		w.rotten.logs = append(w.rotten.logs, hit)
@@ -99,8 +100,8 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 	return hit.dir
 }
 
-// mayNeedCopy reports whether a replica can be replaced by a copy of another one. That takes a sound replica which
-// still has its disk, and which can catch up: where the log drops segments, it could not from two corrupt ones.
+// mayNeedCopy reports whether a replica can be replaced by a copy of another one. That requires a healthy replica that
+// still has its disk and can catch up. If the log drops segments, it could not catch up from two corrupt replicas.
 func (w *World) mayNeedCopy(n *node, dir string) bool {
 	others := 0
 	for _, hit := range w.rotten.copying {
@@ -111,8 +112,8 @@ func (w *World) mayNeedCopy(n *node, dir string) bool {
 	return !w.gone && (others == 0 || others == 1 && !w.profile.smallSegments)
 }
 
-// position picks a byte of a file. In a segment it avoids frames that no later frame declares durable: there recovery
-// cannot tell corruption from a torn write.
+// position picks a byte of a file. In a segment it avoids frames that no later frame declares durable, because recovery
+// cannot distinguish their corruption from a torn write.
 func (w *World) position(rng *rand.Rand, fs vfs.FS, file string) (off int64, ok bool) {
 	size, err := fs.Size(file)
 	if err != nil || size == 0 {
@@ -158,7 +159,7 @@ func durableFrames(fs vfs.FS, file string) (frames []frame) {
 	if err != nil {
 		return nil
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 	le, head := binary.LittleEndian, make([]byte, frameHeaderBytes)
 	if _, err := f.ReadAt(head[:4], segmentHeaderBytes-4); err != nil {
 		return nil
@@ -176,7 +177,7 @@ func durableFrames(fs vfs.FS, file string) (frames []frame) {
 	return slices.DeleteFunc(frames, func(f frame) bool { return f.off+f.bytes > synced })
 }
 
-// kindOf classifies a file of a log, "" if it holds no data.
+// kindOf classifies a file of a log. It returns "" for a file without data.
 func kindOf(file string) string {
 	kind := ""
 	switch dir, ext := path.Base(path.Dir(file)), path.Ext(file); {

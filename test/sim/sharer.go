@@ -18,7 +18,8 @@ const (
 	shareRenew   = 4
 )
 
-// sharer fetches tasks as a member of a share group, and acknowledges them in every way or not at all. Each fetch opens a share session.
+// sharer fetches tasks as a member of a share group, and uses every acknowledgement type, or none. Each fetch opens a
+// share session.
 type sharer struct {
 	*kafka
 	tasks *tasks
@@ -65,7 +66,7 @@ func (s *sharer) consume(r acquired) error {
 	return nil
 }
 
-// acquire returns nothing if it fails.
+// acquire returns nil on failure.
 func (s *sharer) acquire(partition int32, count int, wait time.Duration) (got []acquired) {
 	address, err := s.lead(partition)
 	if err != nil {
@@ -106,7 +107,7 @@ func (s *sharer) unpack(response *kmsg.ShareFetchResponse, asked time.Time) (got
 		for at := run.FirstOffset; at <= run.LastOffset; at++ {
 			i := slices.IndexFunc(records, func(r record) bool { return r.offset == at })
 			if i < 0 {
-				s.w.violate("leases: offset %d is acquired, and is not in the response: %v", at, err)
+				s.w.violate("leases: offset %d was acquired but is missing from the response: %v", at, err)
 				return nil, err
 			}
 			got = append(got, acquired{s.tasks.delivered(records[i].value, &delivery{attempt: int(run.DeliveryCount), asked: asked}), at})

@@ -15,17 +15,17 @@ import (
 )
 
 var (
-	seeds    = flag.Int("sim.seeds", 4, "how many seeds TestSim runs")
-	first    = flag.Uint64("sim.from", 1, "the first of them")
-	seedFlag = flag.Uint64("sim.seed", 0, "the only seed that TestSim runs; 0: -sim.seeds of them")
-	rate     = flag.Uint64("sim.rate", 0, "how many seeds each deliberate breakage is tried with, to tell how many of them notice it")
+	seeds    = flag.Int("sim.seeds", 4, "number of seeds that TestSim runs")
+	first    = flag.Uint64("sim.from", 1, "first seed")
+	seedFlag = flag.Uint64("sim.seed", 0, "run only this seed; 0 runs -sim.seeds seeds")
+	rate     = flag.Uint64("sim.rate", 0, "number of seeds to try with each injected bug, to measure its detection rate")
 	trace    = flag.Bool("sim.trace", false, "print every event of a simulation")
 )
 
-// Who looks at memory that was released finds something else there.
+// Poison released memory, so that a use after release is detected.
 func init() { memory.Poison(true) }
 
-// TestSim runs whole clusters through random faults. Each seed says how to run it again when it fails.
+// TestSim runs whole clusters through random faults. A failing seed prints the command to reproduce it.
 func TestSim(t *testing.T) {
 	from, to := *first, *first+uint64(*seeds)-1
 	if *seedFlag != 0 {
@@ -35,7 +35,8 @@ func TestSim(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := NewProfile(seed)
 			if *seedFlag == 0 {
-				// These do not repeat exactly, and must pass wherever they run. What takes many seeds to find is for make sim.
+				// These runs are not exactly reproducible and must pass everywhere. Bugs that take many seeds to find
+				// are left to make sim.
 				p.only("kill", "power", "power all", "armed", "stop", "slow", "wipe")
 			}
 			began := time.Now()
@@ -53,7 +54,8 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// TestSimRestoresCopies: a cluster whose disks are copies of different moments can lose any node afterwards.
+// TestSimRestoresCopies checks that a cluster restored from disk copies made at different times can lose any node
+// afterwards.
 func TestSimRestoresCopies(t *testing.T) {
 	for seed := uint64(1); seed <= 3; seed++ {
 		p := NewProfile(seed)
@@ -65,16 +67,18 @@ func TestSimRestoresCopies(t *testing.T) {
 	}
 }
 
-// forget lets the nodes forget their shards now and then, in a cluster that nobody uses but for timers and half messages.
+// injectAmnesia makes the nodes occasionally lose their recent shard data, in a cluster whose only traffic is delayed
+// and half messages.
 func (p *Profile) forget() {
 	p.amnesia = true
-	p.duration, p.pace = 15*time.Second, 5*time.Second // lives in which there is something to learn
+	p.duration, p.pace = 15*time.Second, 5*time.Second // runs long enough to store something
 	p.only("power all")
 	p.idle()
 }
 
-// notices runs seeds with a deliberate breakage until one simulation fails for one of the reasons that are expected. It takes 30 seeds at most: if one
-// in three notices the breakage, which `go test ./test/sim -run Notices -sim.rate 100 -v` tells, all miss it in one of 190,000 runs.
+// expectDetection runs seeds with an injected bug until one simulation fails for an expected reason. It tries at most
+// 30 seeds. If one in three detects the bug, all 30 miss it once in 190,000 runs. `go test ./test/sim -run Detects
+// -sim.rate 100 -v` measures the rate.
 func notices(t *testing.T, breakIt func(*Profile), reasons ...string) {
 	t.Helper()
 	seeds, noticed := max(*rate, 30), 0
@@ -98,8 +102,8 @@ func notices(t *testing.T, breakIt func(*Profile), reasons ...string) {
 			noticed++
 		}
 	}
-	if t.Logf("%d of %d simulations notice the breakage", noticed, seeds); noticed == 0 {
-		t.Fatalf("none notices the breakage; they notice\n%s", strings.Join(others, "\n"))
+	if t.Logf("%d of %d simulations detected the bug", noticed, seeds); noticed == 0 {
+		t.Fatalf("no simulation detected the bug; other violations:\n%s", strings.Join(others, "\n"))
 	}
 }
 
@@ -107,11 +111,12 @@ func TestSimNoticesMissingSync(t *testing.T) {
 	notices(t, func(p *Profile) {
 		p.noSync = true
 		p.only("power all")
-	}, append(lost, "though all faults are over")...) // a shard stays offline when all its replicas are corrupt
+	}, append(lost, "after all faults ended")...) // a shard stays offline when all its replicas are corrupt
 }
 
-// lost is how a simulation tells that acknowledged records are gone: the audit misses them, or the shard misses what a producer refers to.
-var lost = []string{"lost: ", "is refused a batch on queue"}
+// lost lists the violations that show a loss of acknowledged records: the audit misses them, or the shard lacks a
+// producer's earlier batches.
+var lost = []string{"lost: ", "an in-sequence batch on queue"}
 
 func TestSimNoticesAmnesiacs(t *testing.T) {
 	notices(t, func(p *Profile) {
@@ -143,7 +148,7 @@ func TestSimNoticesGroupsThatGoBack(t *testing.T) {
 	notices(t, func(p *Profile) {
 		p.forget()
 		p.members = 3
-	}, "of group packing, after generation")
+	}, "of group packing after generation")
 }
 
 func TestSimNoticesFailuresThatCountTwice(t *testing.T) {
@@ -155,7 +160,7 @@ func TestSimNoticesFailuresThatCountTwice(t *testing.T) {
 	}, "~1/")
 }
 
-// TestSimNoticesRecalledTimers takes away what also keeps a recalled message from being delivered.
+// TestSimDetectsRecalledTimers disables the check that also keeps a recalled message from being delivered.
 func TestSimNoticesRecalledTimers(t *testing.T) {
 	notices(t, func(p *Profile) {
 		p.breaks.StaleFires = true
@@ -164,7 +169,7 @@ func TestSimNoticesRecalledTimers(t *testing.T) {
 	}, "withdrawn: ")
 }
 
-// update has a compacted topic written to and hardly anything else, and compacts it much more often than its readers come by.
+// compactionOnly makes the compacted topic nearly the only workload, and compacts it much more often than it is read.
 func (p *Profile) update() {
 	p.only("kill")
 	p.segment, p.deletions, p.cleaning = 50*time.Millisecond, 6*time.Second, 100*time.Millisecond
@@ -176,7 +181,7 @@ func TestSimNoticesTombstonesThatGoEarly(t *testing.T) {
 	notices(t, func(p *Profile) {
 		p.breaks.EarlyTombstones = true
 		p.update()
-	}, "unheard: ")
+	}, "missed tombstone: ")
 }
 
 func TestSimNoticesCompactionThatForgets(t *testing.T) {
@@ -186,25 +191,25 @@ func TestSimNoticesCompactionThatForgets(t *testing.T) {
 	}, "outdated: ")
 }
 
-// TestSimNoticesTransactionsWithoutSafeguards takes away, one at a time, what keeps transactions whole.
+// TestSimDetectsTransactionsWithoutSafeguards disables the safeguards of transactions, one at a time.
 func TestSimNoticesTransactionsWithoutSafeguards(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		breakIt func(*Profile)
 		reasons []string
 	}{
-		{"whoever was fenced may end transactions", func(p *Profile) { p.txnFaults.EndAnyEpoch = true }, []string{"was fenced, and epoch"}},
-		{"batches begin transactions that nobody knows", func(p *Profile) { p.txnFaults.VerifyAnything = true }, []string{"was fenced, and a batch", "transactions stay open"}},
-		{"decisions are forgotten in a crash", func(p *Profile) {
+		{"fenced producer can end transactions", func(p *Profile) { p.txnFaults.EndAnyEpoch = true }, []string{"was fenced, but epoch"}},
+		{"partitions are not verified", func(p *Profile) { p.txnFaults.VerifyAnything = true }, []string{"was fenced, but a batch", "transactions did not complete"}},
+		{"decisions are lost in a crash", func(p *Profile) {
 			p.txnFaults.ForgetDecisions = true
 			p.pace, p.patience = 500*time.Millisecond, 20*time.Second
-		}, []string{"transactions stay open", "get no answers"}},
-		{"offsets don't wait for the decision", func(p *Profile) {
+		}, []string{"transactions did not complete", "clients did not finish"}},
+		{"offsets commit before the decision", func(p *Profile) {
 			p.groupFaults.CommitPending = true
 			p.producers, p.transactors, p.rivals = 1, 0, 2
 		}, []string{"transactions: group "}},
-		{"aborted transactions are not in the index", func(p *Profile) { p.breaks.ForgetAborted = true }, []string{"was not committed, and is shown"}},
-		{"readers don't wait for open transactions", func(p *Profile) { p.breaks.UnstableReads = true }, []string{"which should not be there"}},
+		{"aborted transactions are not in the index", func(p *Profile) { p.breaks.ForgetAborted = true }, []string{"was not committed, but is visible"}},
+		{"readers ignore the last stable offset", func(p *Profile) { p.breaks.UnstableReads = true }, []string{"saw unexpected record"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			notices(t, func(p *Profile) {
@@ -217,25 +222,26 @@ func TestSimNoticesTransactionsWithoutSafeguards(t *testing.T) {
 	}
 }
 
-// TestSimNoticesPartitionsWithTwoMembers has a group give partitions away before those who have them have let them go.
+// TestSimDetectsPartitionsWithTwoOwners makes a group reassign partitions before their owners have released them.
 func TestSimNoticesPartitionsWithTwoMembers(t *testing.T) {
 	notices(t, func(p *Profile) {
 		p.groupFaults.GiveUnreleased = true
 		p.only("kill")
 		p.idle()
 		p.partitions, p.consumers, p.duration = 4, 3, 6*time.Second
-	}, "still has")
+	}, "still owns")
 }
 
-// simulate runs one seed. The bubble's one processor and seeded cryptography make it repeat as far as Go lets it; see the package comment.
+// simulate runs one seed. A single processor and seeded cryptography make it as deterministic as Go allows; see the
+// package comment.
 func simulate(t *testing.T, seed uint64, p *Profile) (r *Report) {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, seed)
 	exactly(seed)
 	var echo func(string)
 	if *trace {
-		echo = func(line string) { // without allocating anything: who looks must not change what happens
-			_, _ = os.Stderr.WriteString(line) // the report has it, too
+		echo = func(line string) { // must not allocate, so that tracing does not change the run
+			_, _ = os.Stderr.WriteString(line) // also in the report
 			_, _ = os.Stderr.WriteString("\n")
 		}
 	}
@@ -243,7 +249,7 @@ func simulate(t *testing.T, seed uint64, p *Profile) (r *Report) {
 	return r
 }
 
-// story is what was violated and the events before it.
+// formatTrace returns the violations and the events that preceded them.
 func story(r *Report) string {
 	events := r.Events[max(0, len(r.Events)-150):]
 	return strings.Join(events, "\n") + "\n\nviolated:\n" + strings.Join(r.Violations[:min(len(r.Violations), 20)], "\n")

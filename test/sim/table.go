@@ -15,39 +15,40 @@ import (
 
 const (
 	tableTopic = "prices"
-	tableKeys  = 8 // how many there are, so that they are written again and again
+	tableKeys  = 8 // few keys, so that each is overwritten often
 
-	// staleness is how long a leader may not know that there is a newer one. Who reads from it is not where the topic ends.
+	// staleness is how long a deposed leader may be unaware of its successor. Its readers have not reached the true end
+	// of the topic.
 	staleness = 2 * time.Second
 )
 
-// table is a compacted topic of one partition: what is known of its updates, and what readers made of them.
+// table models a compacted topic of one partition: its known updates, and the views that readers built from them.
 type table struct {
 	c *clients
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	sent   map[string]*update
-	stored map[int64]*update // those whose offset somebody was told, or has seen. Of the others nobody knows what became of them.
+	stored map[int64]*update // updates whose offset was acknowledged or read; the outcome of the others is unknown
 	views  []view
-	end    int64 // behind the last acknowledged update
+	end    int64 // offset after the last acknowledged update
 }
 
-// update is one record. Its name is in a header: a tombstone has no value.
+// update is one record. Its name is in a header, because a tombstone has no value.
 type update struct {
 	name, key string
 	deletion  bool
 	sent      time.Time
-	offset    int64 // -1: not known
+	offset    int64 // -1 if unknown
 }
 
 const nameHeader = "name"
 
-// view is what a reader has when it is at the topic's end.
+// view is a reader's state when it reaches the end of the topic.
 type view struct {
 	reader string
 	end    int64
 	latest map[string]int64 // by key: offset of the last update that was read
-	since  time.Time        // when it was at the topic's end before, or began to read from the start
+	since  time.Time        // when it last reached the end, or started from the beginning
 	done   time.Time
 }
 
@@ -69,7 +70,7 @@ func (t *table) prepare() bool {
 	admin := t.newKafka("table", 60)
 	defer admin.close()
 	ms := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-	return t.c.insist("the compacted topic can't be created", func() error {
+	return t.c.insist("creating the compacted topic failed", func() error {
 		return admin.createTopic(1, [2]string{"cleanup.policy", "compact"}, [2]string{"min.cleanable.dirty.ratio", "0.01"},
 			[2]string{"segment.ms", ms(p.segment)}, [2]string{"delete.retention.ms", ms(p.deletions)})
 	})
@@ -88,7 +89,8 @@ func (t *table) start() {
 	}
 }
 
-// updateByRocket is a RocketMQ producer of the same keys. It sends each update once, and one that was not acknowledged may be stored or not.
+// updateByRocket is a RocketMQ producer of the same keys. It sends each update once; an unacknowledged update may or
+// may not be stored.
 func (t *table) updateByRocket(number int) {
 	r := newRocket(t.c, fmt.Sprintf("updater-%d", number), number)
 	defer r.close()
@@ -109,7 +111,7 @@ func (t *table) acknowledged(answer *remoting.Command, u *update) {
 	fields := answer.Reader()
 	offset := fields.Int64("queueOffset")
 	if err := fields.Err(); err != nil {
-		t.c.w.violate("the answer to an update is malformed: %v", err)
+		t.c.w.violate("malformed response to an update: %v", err)
 		return
 	}
 	t.found(offset, u.name)
@@ -118,8 +120,8 @@ func (t *table) acknowledged(answer *remoting.Command, u *update) {
 	t.end = max(t.end, offset+1)
 }
 
-// update is an idempotent producer that writes few keys again and again, and deletes them. Now and then it does not wait to be told what
-// became of a batch, and goes on as another producer.
+// update is an idempotent producer that repeatedly writes and deletes a few keys. Occasionally it abandons a batch
+// without an outcome and continues as a new producer.
 func (t *table) update(number int) {
 	name := fmt.Sprintf("updater-%d", number)
 	p := &producer{c: t.c, name: name, kafka: t.newKafka(name, number), givesUp: 5}
@@ -150,7 +152,7 @@ func (t *table) update(number int) {
 	}
 }
 
-// send notes updates that are about to be sent, and returns their records.
+// send records updates that are about to be sent, and returns their records.
 func (t *table) send(updates []*update) (records []message.Record) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,14 +167,14 @@ func (t *table) send(updates []*update) (records []message.Record) {
 	return records
 }
 
-// found notes where an update is. It has one place, which nothing else ever has.
+// found records an update's offset. Each update has exactly one offset, which no other update ever has.
 func (t *table) found(offset int64, name string) *update {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	u, other := t.sent[name], t.stored[offset]
 	switch {
 	case u == nil:
-		t.c.w.violate("the compacted topic has %q at offset %d, which nobody has sent", name, offset)
+		t.c.w.violate("the compacted topic has %q at offset %d, which no client sent", name, offset)
 		return nil
 	case other != nil && other != u:
 		t.c.w.violate("the compacted topic has %s at offset %d, where %s was", name, offset, other.name)
@@ -189,7 +191,8 @@ func (t *table) note(v view) {
 	t.views = append(t.views, v)
 }
 
-// audit reads the topic from its beginning, and again after each of two leaders has crashed: every replica compacts for itself.
+// audit reads the topic from the beginning, and again after each of two leader crashes, because every replica compacts
+// independently.
 func (t *table) audit() bool {
 	if t.c.w.profile.updaters == 0 {
 		return true
@@ -205,13 +208,13 @@ func (t *table) audit() bool {
 	for round := range 3 {
 		for _, r := range readers {
 			r.startOver()
-			if !t.c.insist("the compacted topic can't be read", r.catchUp) {
+			if !t.c.insist("reading the compacted topic failed", r.catchUp) {
 				return false
 			}
 			t.mu.Lock()
 			last := &t.views[len(t.views)-1]
-			last.end = max(last.end, t.end) // whatever was acknowledged must be there
-			t.c.w.event("the compacted topic ends at %d, %s was given %d updates by %s", last.end, r.source.reader(), r.got, k.leaders[0])
+			last.end = max(last.end, t.end) // every acknowledged update must be present
+			t.c.w.event("the compacted topic ends at %d; %s received %d updates from %s", last.end, r.source.reader(), r.got, k.leaders[0])
 			t.mu.Unlock()
 		}
 		if leader := t.nodeAt(k.leaders[0]); round < 2 && leader != nil {
@@ -237,7 +240,7 @@ func (t *table) nodeAt(address string) *node {
 	return nil
 }
 
-// judge compares what readers had with what they should have had. An update of which nobody was told counts if anybody has ever seen it.
+// check compares the readers' views with the expected ones. An unacknowledged update counts if any reader has seen it.
 func (t *table) judge() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -257,7 +260,7 @@ func (t *table) judge() {
 	}
 }
 
-// wrong says what is wrong if a reader does not have the newest update of a key.
+// mismatch describes the violation if a reader lacks the newest update of a key.
 func (t *table) wrong(v *view, newest *update) string {
 	latest, any := v.latest[newest.key]
 	if any && latest == newest.offset {
@@ -267,7 +270,7 @@ func (t *table) wrong(v *view, newest *update) string {
 	if any {
 		has = t.stored[latest].name
 	}
-	// A clock that was wrong and is set right makes time pass faster, for tombstones too.
+	// Correcting a wrong clock makes time pass faster, also for tombstones.
 	sure := t.c.w.profile.deletions - staleness
 	if t.c.w.profile.clockError > 0 {
 		sure = 0
@@ -277,15 +280,15 @@ func (t *table) wrong(v *view, newest *update) string {
 	case !newest.deletion:
 		return "outdated: " + what
 	case v.done.Sub(newest.sent) < sure:
-		return "unheard: " + what + " and deleted the key just before"
+		return "missed tombstone: " + what + " and deleted the key just before"
 	case any && !t.stored[latest].deletion && v.done.Sub(v.since) < sure:
-		return "unheard: " + what + " and deleted the key"
+		return "missed tombstone: " + what + " and deleted the key"
 	}
 	return ""
 }
 
-// mayBeDeleted says that a deletion came after an update, perhaps, of which nobody was told, and which was dropped before anybody saw it: it was sent
-// before a time.
+// mayBeDeleted reports whether an unacknowledged deletion, sent before the given time, may have followed an update and
+// been compacted away before any reader saw it.
 func (t *table) mayBeDeleted(newest *update, before time.Time) bool {
 	for _, u := range t.sent {
 		if u.key == newest.key && u.deletion && u.offset < 0 && !u.sent.After(before) {

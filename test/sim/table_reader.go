@@ -9,14 +9,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// tableReader keeps the latest update of each key. It reads on from where it is, or from the beginning.
+// tableReader keeps the latest update of each key. It continues from its position or restarts from the beginning.
 type tableReader struct {
 	t      *table
 	source tableSource
 	next   int64
-	end    int64            // the furthest that any leader has told
-	got    int              // updates since it began
-	whole  bool             // it was at the end since it began
+	end    int64            // highest end offset reported by any leader
+	got    int              // updates read since the last restart
+	whole  bool             // it has reached the end since the last restart
 	since  time.Time        // see view
 	latest map[string]int64 // see view
 }
@@ -25,14 +25,15 @@ type tableReader struct {
 type tableSource interface {
 	reader() string
 	chance(n int) int
-	// readTable returns records from an offset on, and where to go on. End is where the topic ends, as the leader says, -1 if it does not say.
+	// readTable returns records from an offset, and the next offset. end is the topic's end offset as reported by the
+	// leader, or -1.
 	readTable(from int64) (found []tableRecord, next, end int64, err error)
-	// doubt is called when a leader's answer is older than another one's.
+	// forgetLeader is called when a leader's response is older than another leader's.
 	doubt()
 	close()
 }
 
-// tableRecord is an update as a client gets it.
+// tableRecord is an update as received by a client.
 type tableRecord struct {
 	offset   int64
 	name     string
@@ -55,7 +56,7 @@ func (r *tableReader) run() {
 		if r.source.chance(3) == 0 || time.Since(r.since) > r.t.c.w.profile.deletions {
 			r.startOver() // it may have missed deletions
 		}
-		_ = r.catchUp() // the next visit goes on
+		_ = r.catchUp() // the next iteration continues
 		r.t.c.w.sleep(time.Duration(r.source.chance(int(time.Second))))
 	}
 }
@@ -67,7 +68,7 @@ func (r *tableReader) catchUp() error {
 		atEnd, err := r.read()
 		if err != nil {
 			if !r.whole {
-				// The next leader may have dropped deletions long ago, of keys that the last one still had.
+				// The next leader may long ago have dropped tombstones for keys that the previous leader still had.
 				r.startOver()
 			}
 			return err
@@ -87,15 +88,15 @@ func (r *tableReader) read() (atEnd bool, err error) {
 	}
 	if end >= 0 && end < r.end {
 		r.source.doubt()
-		return false, fmt.Errorf("the compacted topic ends at %d, and has ended at %d", end, r.end)
+		return false, fmt.Errorf("the compacted topic ends at %d, but previously ended at %d", end, r.end)
 	}
 	r.end = max(r.end, end)
 	if next <= r.next && r.next < r.end {
-		return false, fmt.Errorf("the compacted topic has nothing at %d and ends at %d", r.next, r.end)
+		return false, fmt.Errorf("the compacted topic returned no records at %d, but ends at %d", r.next, r.end)
 	}
 	for _, record := range found {
 		if record.offset < r.next {
-			r.t.c.w.violate("%s gets offset %d of the compacted topic behind %d", r.source.reader(), record.offset, r.next-1)
+			r.t.c.w.violate("%s got offset %d of the compacted topic after %d", r.source.reader(), record.offset, r.next-1)
 		}
 		r.next, r.got = record.offset+1, r.got+1
 		u := r.t.found(record.offset, record.name)
@@ -103,10 +104,10 @@ func (r *tableReader) read() (atEnd bool, err error) {
 			continue
 		}
 		if r.latest[u.key] = record.offset; u.deletion != record.deletion {
-			r.t.c.w.violate("%s takes %s for a deletion: %t, it is one: %t", r.source.reader(), u.name, record.deletion, u.deletion)
+			r.t.c.w.violate("%s read %s with tombstone=%t, want %t", r.source.reader(), u.name, record.deletion, u.deletion)
 		}
 	}
-	r.next = max(r.next, next) // the last records may have gone
+	r.next = max(r.next, next) // the last records may have been compacted away
 	return end >= 0 && r.next >= r.end, nil
 }
 
@@ -133,7 +134,7 @@ func (k kafkaTable) readTable(from int64) (found []tableRecord, next, end int64,
 			return nil, 0, 0, err
 		}
 		for i := range records {
-			// A batch may begin before what was asked for.
+			// A batch may begin before the requested offset.
 			if at := int64(batch.BaseOffset()) + int64(records[i].OffsetDelta); at >= from {
 				found = append(found, tableRecord{at, nameOf(&records[i]), records[i].Value == nil})
 			}
@@ -152,7 +153,7 @@ func nameOf(r *message.Record) string {
 	return ""
 }
 
-// rocketTable reads as a RocketMQ consumer, which hears of the topic's end when there is nothing to read.
+// rocketTable reads as a RocketMQ consumer, which learns the topic's end only when there is nothing to read.
 type rocketTable struct{ *rocket }
 
 func (r rocketTable) reader() string   { return r.name }

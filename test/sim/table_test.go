@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestDeletionsNobodyWasToldOf: who finds nothing of a key may have missed a deletion, if that is old enough to have been dropped.
+// TestUnacknowledgedDeletions checks that a reader may find no value for a key if an unacknowledged deletion is old
+// enough to have been compacted away.
 func TestDeletionsNobodyWasToldOf(t *testing.T) {
 	start := time.Unix(100, 0)
 	newest := &update{name: "a/1", key: "k", sent: start, offset: 7}
@@ -15,11 +16,11 @@ func TestDeletionsNobodyWasToldOf(t *testing.T) {
 		latest   map[string]int64
 		wrong    bool
 	}{
-		{"there was none", &update{name: "a/2", key: "k", sent: start, offset: -1}, nil, true},
-		{"it was of another key", &update{name: "a/2", key: "l", deletion: true, sent: start, offset: -1}, nil, true},
-		{"it is known where it is", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: 3}, nil, true},
-		{"it would still be there", &update{name: "a/2", key: "k", deletion: true, sent: start.Add(8 * time.Second), offset: -1}, nil, true},
-		{"it is gone", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: -1}, nil, false},
+		{"no deletion", &update{name: "a/2", key: "k", sent: start, offset: -1}, nil, true},
+		{"deletion of another key", &update{name: "a/2", key: "l", deletion: true, sent: start, offset: -1}, nil, true},
+		{"deletion with a known offset", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: 3}, nil, true},
+		{"deletion still retained", &update{name: "a/2", key: "k", deletion: true, sent: start.Add(8 * time.Second), offset: -1}, nil, true},
+		{"deletion compacted away", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: -1}, nil, false},
 		{"the reader has an older update", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: -1}, map[string]int64{"k": 5}, true},
 	} {
 		w := &World{profile: &Profile{deletions: 6 * time.Second}}

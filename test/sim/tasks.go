@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// The topic whose records are leased, and the rules of the group that consumes it.
+// The topic whose records are leased, and the settings of the group that consumes it.
 const (
 	taskTopic   = "tasks"
 	taskGroup   = "workers"
@@ -27,28 +27,29 @@ const (
 	shareLock   = time.Second
 )
 
-// tasks is a topic that one group consumes both by POP and as a share group, and the history of each record. A record's value is its number.
+// tasks models a topic that one group consumes both by POP and as a share group, with the history of each record. A
+// record's value is its number.
 type tasks struct {
 	c       *clients
-	id      [16]byte    // of the topic
-	drained atomic.Bool // the group has settled everything, and its members may stop
+	id      [16]byte    // topic id
+	drained atomic.Bool // the group has finished every task, and its members may stop
 
-	mu   sync.Mutex // guards the rest, and what it points to
+	mu   sync.Mutex // guards the fields below and the tasks
 	all  []*task
-	lost int // acquisitions without an answer: each may have used up an attempt that nobody saw
+	lost int // acquisitions without a response; each may have used a delivery attempt that no consumer saw
 }
 
-// prepare creates the topic, and gives both protocols the same limit of attempts.
+// prepare creates the topic and sets the same delivery limit for both protocols.
 func (t *tasks) prepare() bool {
 	if t.c.w.profile.poppers+t.c.w.profile.sharers == 0 {
 		return true
 	}
 	k := t.kafka("tasks", 93)
 	defer k.close()
-	return t.c.insist("the topic of tasks can't be created", func() error { return k.createTopic(t.c.w.profile.partitions) }) &&
-		t.c.insist("the group of workers can't be configured", func() error { return t.configure(k) }) &&
-		t.c.insist("the topic of tasks has no id", func() error { return t.findID(k) }) &&
-		t.c.w.sleep(time.Second) // every node has applied the configs by then: no fault has begun yet
+	return t.c.insist("creating the task topic failed", func() error { return k.createTopic(t.c.w.profile.partitions) }) &&
+		t.c.insist("configuring the task group failed", func() error { return t.configure(k) }) &&
+		t.c.insist("looking up the task topic id failed", func() error { return t.findID(k) }) &&
+		t.c.w.sleep(time.Second) // every node has applied the configs by then, because no fault has started yet
 }
 
 func (t *tasks) kafka(name string, number int) *kafka {
@@ -94,7 +95,7 @@ func (t *tasks) start() {
 	}
 }
 
-// run writes tasks until the faults are over, waits until the group has settled them, and reads its dead letters.
+// run writes tasks until the faults end, waits until the group has finished them, and reads its dead letters.
 func (t *tasks) run() {
 	w, k, r := t.c.w, t.kafka("tasks", 91), newRocket(t.c, "tasks", 92)
 	defer k.close()
@@ -136,14 +137,14 @@ func (t *tasks) write(k *kafka, count int) {
 	})
 }
 
-// note changes the history.
+// update modifies the history under the lock.
 func (t *tasks) note(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change()
 }
 
-// settled returns an error unless the group's committed offsets are the ends of all queues.
+// checkFinished returns an error unless the group's committed offsets are at the end of every queue.
 func (t *tasks) settled(r *rocket) error {
 	queues, err := r.queues(taskTopic)
 	if err == nil && len(queues) < int(t.c.w.profile.partitions) {
@@ -160,7 +161,7 @@ func (t *tasks) settled(r *rocket) error {
 				return err
 			}
 			if at := answer.Reader().Int64("offset"); at != end {
-				return fmt.Errorf("it has settled %d of %d in queue %d of %s", at, end, q.Number, q.Broker)
+				return fmt.Errorf("committed offset is %d of %d in queue %d of %s", at, end, q.Number, q.Broker)
 			}
 			return nil
 		}))
@@ -168,9 +169,10 @@ func (t *tasks) settled(r *rocket) error {
 	return err
 }
 
-// readDeadLetters returns an error while a task is neither acknowledged nor found there: a route may lack a broker for a moment.
+// readDeadLetters reads the dead letters. It returns an error while a task is neither acknowledged nor among them,
+// because a route may briefly lack a broker.
 func (t *tasks) readDeadLetters(r *rocket) error {
-	queues, routeErr := r.queues(image.DeadLetterTopic(taskGroup)) // there is no such topic before the first dead letter
+	queues, routeErr := r.queues(image.DeadLetterTopic(taskGroup)) // the topic does not exist before the first dead letter
 	dead := map[string][]int{}
 	for _, q := range queues {
 		for next, more := int64(0), true; more; {

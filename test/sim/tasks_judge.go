@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// task is what the clients know of a record.
+// task is the clients' knowledge of one record.
 type task struct {
 	number     int
-	stored     bool // its producer was told so
+	stored     bool // acknowledged to its producer
 	deliveries []*delivery
-	acceptSent bool      // with or without an answer
-	rejectSent bool      // the same
+	acceptSent bool      // with or without a response
+	rejectSent bool      // with or without a response
 	accepted   time.Time // when an acknowledgement was first confirmed
-	dead       []int     // the attempts that each of its dead letters names
+	dead       []int     // delivery count in each of its dead letters
 }
 
-// hopeless tasks are never acknowledged.
+// isPoison reports whether a task is never acknowledged.
 func (t *task) hopeless() bool { return t.number%8 == 5 }
 
-// delivery is a record that a consumer got. The lease began between asked and answered.
+// delivery is a record that a consumer received. The lease began between requested and received.
 type delivery struct {
 	task            *task
 	attempt         int
 	asked, answered time.Time
-	until           time.Time // nobody else may get the record before; zero in a share group, where a lost connection ends the lease
+	until           time.Time // no other consumer may get the record before this; zero in a share group, where a lost connection ends the lease
 }
 
-// logTick is the resolution of the log's time.
+// logTick is the resolution of log time.
 const logTick = time.Millisecond
 
 // delivered adds a delivery to the history, and checks it against the earlier ones.
@@ -38,7 +38,7 @@ func (t *tasks) delivered(value string, d *delivery) *delivery {
 	defer t.mu.Unlock()
 	number, err := strconv.Atoi(value)
 	if err != nil || number < 0 || number >= len(t.all) {
-		t.c.w.violate("leases: a record holds what nobody has sent: %q", value)
+		t.c.w.violate("leases: found a record that no client sent: %q", value)
 		d.task = &task{}
 		return d
 	}
@@ -58,7 +58,7 @@ func (d *delivery) wrong(trueClocks bool) string {
 		return fmt.Sprintf("is miscounted: attempt %d of %d", d.attempt, maxAttempts)
 	}
 	for _, other := range d.task.deliveries {
-		later := d.asked.After(other.answered) // else their answers may have overtaken each other
+		later := d.asked.After(other.answered) // otherwise their responses may have been reordered
 		switch {
 		case later && d.attempt < other.attempt, d.attempt == other.attempt:
 			return fmt.Sprintf("is miscounted: attempt %d after attempt %d", d.attempt, other.attempt)
@@ -69,7 +69,7 @@ func (d *delivery) wrong(trueClocks bool) string {
 	return ""
 }
 
-// accept acknowledges a delivery by send, and notes what came of it.
+// accept acknowledges a delivery with send, and records the outcome.
 func (t *tasks) accept(d *delivery, send func() error) error {
 	t.note(func() { d.task.acceptSent = true })
 	err := send()
@@ -81,7 +81,7 @@ func (t *tasks) accept(d *delivery, send func() error) error {
 	return err
 }
 
-// judge checks what only the whole history shows.
+// check verifies the invariants that need the whole history.
 func (t *tasks) judge() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -101,5 +101,5 @@ func (t *tasks) judge() {
 		}
 		deliveries, dead = deliveries+len(one.deliveries), dead+len(one.dead)
 	}
-	t.c.w.event("leases: %d tasks, %d deliveries, %d dead letters, %d acquisitions without an answer", len(t.all), deliveries, dead, t.lost)
+	t.c.w.event("leases: %d tasks, %d deliveries, %d dead letters, %d acquisitions without a response", len(t.all), deliveries, dead, t.lost)
 }

@@ -13,16 +13,16 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-var leaseSeeds = flag.Uint64("sim.leases", 2, "how many seeds TestSimLeases runs")
+var leaseSeeds = flag.Uint64("sim.leases", 2, "number of seeds that TestSimLeases runs")
 
-// lease leaves the cluster to a group that pops and shares.
+// leasesOnly makes a group of POP and share consumers the only workload.
 func (p *Profile) lease(faults ...string) {
 	p.only(faults...)
 	p.idle()
 	p.poppers, p.sharers, p.think = 2, 1, time.Second
 }
 
-// TestSimLeases runs leases through crashes, changes of leaders and clocks that jump.
+// TestSimLeases runs leases through crashes, leader changes and clock jumps.
 func TestSimLeases(t *testing.T) {
 	for seed := *first; seed < *first+*leaseSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestSimLeases(t *testing.T) {
 	}
 }
 
-// TestSimNoticesLeasesWithoutSafeguards takes away, one at a time, what the promises of leases rest on.
+// TestSimDetectsLeasesWithoutSafeguards disables the safeguards of leases, one at a time.
 func TestSimNoticesLeasesWithoutSafeguards(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -43,9 +43,9 @@ func TestSimNoticesLeasesWithoutSafeguards(t *testing.T) {
 		reason  string
 	}{
 		{"a lease does not hide its record", func(p *Profile) { p.breaks.LendTwice = true }, "while another consumer has it"},
-		{"acknowledgements are forgotten", func(p *Profile) { p.breaks.ForgetAccepted = true }, "after it was acknowledged"},
+		{"acknowledgements are lost", func(p *Profile) { p.breaks.ForgetAccepted = true }, "after it was acknowledged"},
 		{"attempts are not counted", func(p *Profile) { p.breaks.Uncounted = true }, "is miscounted"},
-		{"a lapsed lease is dropped", func(p *Profile) { p.breaks.DropLapsed, p.patience = true, 30*time.Second }, "neither acknowledged nor a dead letter"},
+		{"an expired lease is dropped", func(p *Profile) { p.breaks.DropLapsed, p.patience = true, 30*time.Second }, "neither acknowledged nor a dead letter"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			notices(t, func(p *Profile) {
@@ -57,15 +57,16 @@ func TestSimNoticesLeasesWithoutSafeguards(t *testing.T) {
 	}
 }
 
-// TestHangingConsumer has ten consumers of both protocols on one queue of a cluster. One takes a task and hangs. The others finish all other
-// tasks meanwhile, and get that one when its invisible time is over, within 100 ms of virtual time.
+// TestHangingConsumer runs ten consumers of both protocols on one queue of a cluster. One takes a task and hangs. The
+// others finish all other tasks meanwhile, and receive that task within 100 ms of virtual time after its invisible time
+// expires.
 func TestHangingConsumer(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		name             string
-		shares           bool          // the consumer that hangs is Kafka's
-		sharers          int           // of the nine others
-		invisible, later time.Duration // later is what it changes the time to; 0: it does not
+		shares           bool          // the hanging consumer is a Kafka share consumer
+		sharers          int           // share consumers among the nine others
+		invisible, later time.Duration // later is the changed invisible time; 0 if unchanged
 	}{
 		{name: "POP", invisible: 1300 * ms},
 		{name: "longer than many long polls", sharers: 4, invisible: 10010 * ms},
@@ -95,7 +96,7 @@ func TestHangingConsumer(t *testing.T) {
 					tasks.write(producer, 1)
 				}
 				if c.later > 0 {
-					tasks.c.w.sleep(200 * ms) // the others wait in long polls by then
+					tasks.c.w.sleep(200 * ms) // the others are in long polls by then
 					due = time.Now().Add(c.later)
 					must.OK(t, popper.hide(held[0], c.later))
 				}
@@ -119,7 +120,7 @@ func TestHangingConsumer(t *testing.T) {
 	}
 }
 
-// onOneQueue runs a test on a cluster without faults whose topic of tasks has one queue.
+// onOneQueue runs a test on a cluster without faults whose task topic has one queue.
 func onOneQueue(t *testing.T, test func(*testing.T, *tasks, client.Queue)) {
 	bubble.Test(t, func(t *testing.T) {
 		p := NewProfile(1)
@@ -135,7 +136,7 @@ func onOneQueue(t *testing.T, test func(*testing.T, *tasks, client.Queue)) {
 		if !w.awaitNodes(w.nodes()...) || !c.tasks.prepare() {
 			return
 		}
-		w.sleep(10 * time.Second) // shards go to their preferred leaders once
+		w.sleep(10 * time.Second) // let the shards move to their preferred leaders
 		r := newRocket(c, "test", 92)
 		defer r.close()
 		queues, err := r.queues(taskTopic)
@@ -144,7 +145,7 @@ func onOneQueue(t *testing.T, test func(*testing.T, *tasks, client.Queue)) {
 	})
 }
 
-// work starts consumers that wait in long polls and acknowledge all that they get.
+// work starts consumers that long-poll and acknowledge every task they receive.
 func work(t *testing.T, tasks *tasks, q client.Queue, poppers, sharers int) (stop func()) {
 	const wait = 1700 * time.Millisecond
 	var all sync.WaitGroup

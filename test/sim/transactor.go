@@ -12,27 +12,27 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// transactor is a Kafka producer with a transactional id. It crashes in the middle of transactions, comes back with the same id, and lets
-// time-outs pass.
+// transactor is a Kafka producer with a transactional id. It crashes in the middle of transactions, restarts with the
+// same id, and lets transactions time out.
 type transactor struct {
 	l      *ledger
 	kafka  *kafka
 	name   string
-	number int // of the last transaction
+	number int // number of the last transaction
 	ready  bool
 	self   identity
-	ghost  *identity // who the transactor was before it crashed, and has not been heard of since
+	ghost  *identity // its identity before the last crash, not used since
 }
 
-// identity is what the cluster knows a producer by.
+// identity is a producer's identity and state in the cluster.
 type identity struct {
 	transactionalID string
-	modern          bool // version 2 of transactions (KIP-890): brokers take partitions into the transaction, and each has an epoch of its own
+	modern          bool // transactions version 2 (KIP-890): brokers add partitions implicitly, and each transaction has its own epoch
 	producer        int64
 	epoch           int16
-	coordinator     string          // address; "": not known
-	sequences       map[int32]int32 // by partition: of the next record
-	added           map[int32]bool  // partitions that the coordinator was told of, for version 1
+	coordinator     string          // address; empty if unknown
+	sequences       map[int32]int32 // next sequence number, by partition
+	added           map[int32]bool  // partitions added to the transaction, for version 1
 }
 
 func newTransactor(l *ledger, number int, id string) *transactor {
@@ -49,7 +49,7 @@ func (t *transactor) run() {
 		}
 		w.sleep(time.Duration(t.kafka.rng.Int64N(int64(w.profile.think))))
 	}
-	// When all faults are over, it must get a transaction through. Then it leaves one open for ever.
+	// After the faults it must complete a transaction. It then leaves one open forever.
 	for done := false; !done && w.ctx.Err() == nil; t.kafka.pause() {
 		if t.ready || t.begin() {
 			x := t.open()
@@ -61,7 +61,7 @@ func (t *transactor) run() {
 	}
 }
 
-// transact is a transaction, or as much of one as this producer lives to see.
+// transact runs one transaction, unless the producer crashes first.
 func (t *transactor) transact() {
 	rng, x := t.kafka.rng, t.open()
 	for range 1 + rng.IntN(3) {
@@ -75,13 +75,13 @@ func (t *transactor) transact() {
 			t.crash()
 			return
 		case 3:
-			t.l.c.w.sleep(transactionTimeout + time.Duration(rng.Int64N(int64(2*time.Second)))) // and goes on as if nothing had happened
+			t.l.c.w.sleep(transactionTimeout + time.Duration(rng.Int64N(int64(2*time.Second)))) // then continues, unaware of the timeout
 		}
 	}
 	t.end(x, rng.IntN(3) > 0)
 }
 
-// crash has the transactor forget what it was doing. Its old self may still be there, and not know it.
+// crash discards the transactor's state. Its old instance may keep running as a zombie.
 func (t *transactor) crash() {
 	old := t.self
 	old.sequences, old.added = maps.Clone(old.sequences), maps.Clone(old.added)
@@ -89,13 +89,14 @@ func (t *transactor) crash() {
 	t.l.c.w.sleep(time.Duration(t.kafka.rng.Int64N(int64(time.Second))))
 }
 
-// recover goes on after an error as producers do: it aborts, or begins anew.
+// recover handles an error as producers do: it aborts or re-initializes.
 func (t *transactor) recover(x *transaction) {
 	ended := t.ready && t.kafka.rng.IntN(2) == 0 && t.end(x, false)
-	t.ready = t.ready && ended && t.self.modern // of the others a batch may be on its way, with a sequence that is not known to be taken
+	t.ready = t.ready && ended && t.self.modern // in version 1 a batch may still be in flight, so its sequence may or may not be used
 }
 
-// haunt has the old self go on with its transaction, now that the new one writes. Nothing of that may work.
+// runZombie lets the old instance continue its transaction after the new one has written. All of its requests must
+// fail.
 func (t *transactor) haunt() {
 	if t.ghost == nil {
 		return
@@ -104,22 +105,22 @@ func (t *transactor) haunt() {
 	t.self, t.ghost = *t.ghost, nil
 	partition := t.kafka.rng.Int32N(ledgerPartitions)
 	if offset, err := t.produce(partition, t.l.send(x, partition, "")); err == nil {
-		w.violate("%s was fenced, and a batch of epoch %d is stored on partition %d at %d", t.name, t.self.epoch, partition, offset)
+		w.violate("%s was fenced, but a batch of epoch %d is stored on partition %d at %d", t.name, t.self.epoch, partition, offset)
 	}
 	if err := t.endOnce(true); err == nil {
-		w.violate("%s was fenced, and epoch %d commits a transaction", t.name, t.self.epoch)
+		w.violate("%s was fenced, but epoch %d committed a transaction", t.name, t.self.epoch)
 	}
 	t.self = self
 }
 
-// open begins a transaction, of which nobody is told.
+// open begins a transaction locally, without a request.
 func (t *transactor) open() *transaction {
 	t.number++
 	t.self.added = map[int32]bool{}
 	return t.l.open(fmt.Sprintf("%s/%d", t.name, t.number))
 }
 
-// begin takes the transactional id; whoever had it is fenced.
+// begin initializes the transactional id, which fences its previous owner.
 func (t *transactor) begin() bool {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &t.self.transactionalID, int32(transactionTimeout.Milliseconds())
@@ -133,7 +134,7 @@ func (t *transactor) begin() bool {
 	return err == nil
 }
 
-// ask sends a request to the coordinator of the transactional id.
+// request sends a request to the coordinator of the transactional id.
 func (t *transactor) ask(r kmsg.Request) (response kmsg.Response, err error) {
 	if t.self.coordinator == "" {
 		address, err := t.kafka.coordinator(ofTransactions, t.self.transactionalID)
@@ -148,7 +149,7 @@ func (t *transactor) ask(r kmsg.Request) (response kmsg.Response, err error) {
 	return response, err
 }
 
-// heard is the error of a coordinator's answer. The next request looks for the coordinator again.
+// checkCode converts a coordinator's error code. After an error, the next request looks up the coordinator again.
 func (t *transactor) heard(code int16) error {
 	err := kerr.ErrorForCode(code)
 	if err != nil {
@@ -157,7 +158,8 @@ func (t *transactor) heard(code int16) error {
 	return err
 }
 
-// isFinal says that a producer can't go on with its transaction: it was fenced, or the transaction has ended.
+// isFinal reports whether the producer cannot continue its transaction, because it was fenced or the transaction has
+// ended.
 func isFinal(err error) bool {
 	for _, final := range []error{
 		kerr.InvalidProducerEpoch, kerr.ProducerFenced, kerr.InvalidProducerIDMapping, kerr.InvalidTxnState, kerr.TransactionAbortable, kerr.UnknownProducerID,
@@ -170,7 +172,7 @@ func isFinal(err error) bool {
 	return false
 }
 
-// insist tries until it works, or the producer can't go on with its transaction, or has enough of it.
+// retry retries until try succeeds, the error is final, or the producer gives up.
 func (t *transactor) insist(try func() error) (unsure bool, err error) {
 	for {
 		if err = try(); err == nil || isFinal(err) {
@@ -186,7 +188,8 @@ func (t *transactor) insist(try func() error) (unsure bool, err error) {
 	}
 }
 
-// write has a record stored for each of the notes. False: perhaps it is not, and the transaction can't be committed.
+// write produces one record for each note. If it returns false, the outcome is unknown and the transaction cannot be
+// committed.
 func (t *transactor) write(x *transaction, partition int32, notes ...string) bool {
 	records := t.l.send(x, partition, notes...)
 	if !t.self.modern && !t.self.added[partition] {
@@ -201,7 +204,7 @@ func (t *transactor) write(x *transaction, partition int32, notes ...string) boo
 		return err
 	}); err != nil {
 		if errors.Is(err, kerr.OutOfOrderSequenceNumber) {
-			t.l.c.w.violate("%s is refused a batch on partition %d that follows its last one: %v", t.name, partition, err)
+			t.l.c.w.violate("%s: an in-sequence batch on partition %d was rejected: %v", t.name, partition, err)
 		}
 		return false
 	}
@@ -233,7 +236,7 @@ func (t *transactor) produce(partition int32, records []message.Record) (int64, 
 	}))
 }
 
-// end commits a transaction or aborts it. False: the transactor does not know that it has.
+// end commits or aborts a transaction. It returns false unless that was confirmed.
 func (t *transactor) end(x *transaction, commit bool) bool {
 	if commit {
 		t.l.decide(x, requested)
@@ -243,15 +246,15 @@ func (t *transactor) end(x *transaction, commit bool) bool {
 	case err == nil && commit:
 		t.l.decide(x, committed)
 	case err != nil && !unsure:
-		t.l.decide(x, undecided) // it was refused
+		t.l.decide(x, undecided) // the commit was rejected
 	}
 	t.ready = t.ready && err == nil
 	t.doubt(unsure)
 	return err == nil
 }
 
-// doubt has a producer of version 1 take a new epoch before its next transaction if a request of this one may still be on its way: nothing else tells
-// the two apart.
+// bumpEpochIfUnsure makes a version 1 producer get a new epoch before its next transaction if a request of this one may
+// still be in flight. Nothing else distinguishes the two transactions.
 func (t *transactor) doubt(unsure bool) { t.ready = t.ready && (t.self.modern || !unsure) }
 
 func (t *transactor) endOnce(commit bool) error {

@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// transformer writes something for each record of the other topic, and commits with it how far it has come.
+// transformer is a consume-transform-produce loop: it writes one output per input record and commits its input offset
+// in the same transaction.
 type transformer struct {
 	*transactor
 	input *consumer
@@ -16,9 +17,10 @@ type transformer struct {
 
 // Groups whose offsets are committed in transactions.
 const (
-	// rivalGroup has no members: two processes have the same transactional id, and take it from each other whenever they begin (KIP-98).
+	// rivalGroup has no members. Two processes share one transactional id and fence each other whenever they start
+	// (KIP-98).
 	rivalGroup = "bookkeeping"
-	// processorGroup divides the partitions among processes that have a transactional id each (KIP-447).
+	// processorGroup divides the partitions among processes that each have their own transactional id (KIP-447).
 	processorGroup = "assembly"
 )
 
@@ -26,7 +28,7 @@ func newRival(l *ledger, number int) *transformer {
 	return &transformer{newTransactor(l, number, rivalGroup), newConsumer(l.c, number+10, rivalGroup)}
 }
 
-// runProcessor is a transformer that is a member of a group.
+// runProcessor runs a transformer that is a member of a group.
 func runProcessor(l *ledger, number int, d *division) {
 	m := newConsumerMember(l.c, number+10, d)
 	t := &transformer{newTransactor(l, number, fmt.Sprint(d.group, "-", number)), m.consumer}
@@ -45,7 +47,7 @@ func (t *transformer) run() {
 	}
 }
 
-// transform reads on in one queue.
+// transform processes the next records of one queue.
 func (t *transformer) transform(from int32) {
 	if !t.ready && !t.begin() {
 		return
@@ -70,7 +72,7 @@ func (t *transformer) transform(from int32) {
 		return
 	}
 	if t.kafka.rng.IntN(20) == 0 {
-		t.ready = false // it dies, and is there again at once
+		t.ready = false // it crashes and restarts immediately
 		return
 	}
 	t.end(x, t.kafka.rng.IntN(4) > 0)

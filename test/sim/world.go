@@ -17,41 +17,41 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// World is one simulation. It lives in a synctest bubble.
+// World is one simulation. It runs in a synctest bubble.
 type World struct {
 	seed    uint64
 	profile *Profile
 	net     *network
-	random  *chance // for what happens to nodes; the others have their own
+	random  *chance // for node events; other components have their own sources
 	staff   *operator
-	mover   *operator // reassigns partitions, whatever staff is doing
+	mover   *operator // reassigns partitions concurrently with operator
 	history *history.Log
-	told    bytes.Buffer // the history
+	told    bytes.Buffer // the encoded history
 	start   time.Time
 	faults  int
-	bulk    *bulkWriter // set once the disks have been made small
+	bulk    *bulkWriter // set once the disks have been shrunk
 	rotten  rotten
-	gone    bool // a machine has gone with all that it had, or is to go
+	gone    bool // a machine's data has been, or will be, lost or removed
 
-	ctx   context.Context // ends when the simulation is over, or has failed
+	ctx   context.Context // canceled when the simulation ends or fails
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
-	mu         sync.Mutex // guards all below
-	machines   []*node    // all that there have ever been, in the order of their coming
-	pending    int        // restarts that are due, and what the operator has begun
+	mu         sync.Mutex // guards the fields below
+	machines   []*node    // every machine so far, in order of creation
+	pending    int        // scheduled restarts and running operator tasks
 	violations []string
 	events     []string
 	echo       func(string)
 }
 
-// Report is what a simulation leaves behind.
+// Report is the result of a simulation.
 type Report struct {
 	Violations []string
 	Events     []string
-	History    *history.Report // nil where it did not come to the audit
+	History    *history.Report // nil if the audit was not reached
 	Faults     int
-	Hash       uint64        // of all events and the history
+	Hash       uint64        // hash of all events and the history
 	Elapsed    time.Duration // virtual
 }
 
@@ -70,7 +70,8 @@ func newWorld(seed uint64, p *Profile, echo func(string)) *World {
 	return w
 }
 
-// Run is a whole simulation. Echo, if it is not nil, gets each event when it happens. It must be called in a synctest bubble.
+// Run runs a whole simulation. If echo is not nil, it receives each event as it happens. Run must be called in a
+// synctest bubble.
 func Run(seed uint64, p *Profile, echo func(string)) *Report {
 	w, r := newWorld(seed, p, echo), &Report{}
 	if clients := newClients(w); clients.prepare() && (!p.copied || w.restore(clients)) {
@@ -89,20 +90,20 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 	w.end()
 	r.Violations, r.Events, r.Faults, r.Elapsed = w.violations, w.events, w.faults, time.Since(w.start)
 	h := fnv.New64a()
-	_, _ = h.Write(w.told.Bytes()) // a hash takes everything
+	_, _ = h.Write(w.told.Bytes()) // cannot fail
 	_, _ = h.Write([]byte(strings.Join(r.Events, "\n")))
 	r.Hash = h.Sum64()
 	return r
 }
 
-// judge has the clients' history judged.
+// checkHistory checks the clients' history.
 func (w *World) judge() *history.Report {
 	if err := w.history.Flush(); err != nil {
-		w.violate("the history can't be written: %v", err)
+		w.violate("writing the history failed: %v", err)
 	}
 	r, err := history.Check(history.Options{}, history.Source{Name: "simulation", Reader: bytes.NewReader(w.told.Bytes())})
 	if err != nil {
-		w.violate("the history can't be read: %v", err)
+		w.violate("reading the history failed: %v", err)
 		return nil
 	}
 	for _, b := range r.Breaches {
@@ -141,7 +142,7 @@ func (w *World) calm() {
 	w.event("calm")
 	w.net.calm()
 	for {
-		for _, n := range w.nodes() { // also those that have come meanwhile
+		for _, n := range w.nodes() { // includes nodes added in the meantime
 			n.calm()
 		}
 		if !w.busy() || !w.sleep(50*time.Millisecond) {
@@ -150,11 +151,11 @@ func (w *World) calm() {
 	}
 	deadline := time.Now().Add(w.profile.patience)
 	for _, n := range w.nodes() {
-		n.calm() // a restart may have been in the middle
+		n.calm() // a restart may have been in progress
 		n.start()
 		for !n.serves() && w.sleep(50*time.Millisecond) {
 			if time.Now().After(deadline) {
-				w.violate("%v does not serve %v after the last fault", n, w.profile.patience)
+				w.violate("%v is not serving %v after the last fault", n, w.profile.patience)
 				return
 			}
 		}
@@ -167,7 +168,7 @@ func (w *World) busy() bool {
 	return w.pending > 0
 }
 
-// later runs f after a while, as somebody who starts a node again.
+// later runs f after a delay, like a supervisor that restarts a node.
 func (w *World) later(f func()) {
 	pause := w.random.below(w.profile.downtime)
 	w.undertake(func() {
@@ -177,7 +178,7 @@ func (w *World) later(f func()) {
 	})
 }
 
-// undertake runs f on a goroutine of its own. The simulation does not end before.
+// spawnPending runs f on its own goroutine. The fault phase does not end until f returns.
 func (w *World) undertake(f func()) {
 	w.mu.Lock()
 	w.pending++
@@ -193,7 +194,7 @@ func (w *World) undertake(f func()) {
 // spawn runs f on a goroutine that the simulation waits for.
 func (w *World) spawn(f func()) { w.tasks.Go(f) }
 
-// sleep returns early, and false, when the simulation is over.
+// sleep returns false early if the simulation is over.
 func (w *World) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -203,7 +204,7 @@ func (w *World) sleep(d time.Duration) bool {
 	}
 }
 
-// violate notes what must not happen and ends the simulation.
+// violate records a violation and ends the simulation.
 func (w *World) violate(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	w.event("VIOLATION: %s", text)
@@ -213,7 +214,7 @@ func (w *World) violate(format string, args ...any) {
 	w.stop()
 }
 
-// event notes what happens, for whoever looks into a failure.
+// event records an event for debugging a failure.
 func (w *World) event(format string, args ...any) {
 	line := fmt.Sprintf("%11.6fs ", time.Since(w.start).Seconds()) + fmt.Sprintf(format, args...)
 	w.mu.Lock()
@@ -224,7 +225,7 @@ func (w *World) event(format string, args ...any) {
 	}
 }
 
-// logger passes a node's log lines on as events.
+// logger records a node's log lines as events.
 func (w *World) logger(n *node) *slog.Logger {
 	return slog.New(slog.NewTextHandler(logWriter{w, n}, &slog.HandlerOptions{
 		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
@@ -246,7 +247,7 @@ func (l logWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// chance is a random source that several goroutines share.
+// sharedRand is a random source that several goroutines share.
 type chance struct {
 	mu  sync.Mutex
 	rng *rand.Rand // guarded by mu
@@ -260,7 +261,7 @@ func (c *chance) below(d time.Duration) time.Duration {
 	return time.Duration(c.rng.Int64N(int64(d)) + 1)
 }
 
-// loss is what a machine may forget when it goes down.
+// loss picks the data loss of a machine crash.
 func (c *chance) loss() vfs.Loss {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,14 +1,15 @@
-// Command exact runs the simulation of test/sim on a Go runtime that makes the same choices for the same seed, so that a
-// seed replays bit for bit. Each seed has a process of its own, and the first ones have two, which must agree:
+// Command exact runs the simulation of test/sim on a deterministic Go runtime, so that a seed replays bit for bit. Each
+// seed runs in its own process. The first seeds run twice, and both runs must agree.
 //
 //	go run ./test/sim/exact -seeds 2000
 //	go run ./test/sim/exact -from 17 -seeds 1 -trace
 //
-// Go chooses at random among the ready cases of a select, where the iteration of a map begins, and which of two timers of
-// the same moment goes first; it takes the processor from a goroutine after a while of real time; and where an object lies, which
-// orders a map whose keys are pointers, depends on threads and on the collector. The sources of that are a few lines of the runtime.
-// This program writes copies of their files, in which whatever runs in a synctest bubble draws from a seeded generator, is never
-// interrupted and has memory of its own, and has go test compile them in place of the originals (its -overlay flag).
+// Go randomizes the choice among ready select cases, map iteration order, and the order of timers that expire at the
+// same instant. It preempts goroutines based on real time. Object addresses, which determine the order of maps with
+// pointer keys, depend on threads and on the garbage collector. A few lines of the runtime cause all of this. This
+// program writes patched copies of those files and compiles them in place of the originals with go test -overlay. In
+// the patched runtime, code in a synctest bubble uses a seeded generator, is never preempted, and allocates from its
+// own arena.
 package main
 
 import (
@@ -29,13 +30,13 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// change is a text in a file of the standard library, and what stands there instead.
+// change is a text replacement in a file of the standard library.
 type change struct{ file, old, new string }
 
 var changes = []change{
 	{"runtime/rand.go", "var readRandomFailed bool\n", `var readRandomFailed bool
 
-// choices is what goroutines in synctest bubbles draw from once SeedBubbles was called, and others is for all other goroutines.
+// choices is the random state of goroutines in synctest bubbles after SeedBubbles; others is that of all other goroutines.
 var (
 	choices, others uint64
 	seeded          bool
@@ -51,7 +52,7 @@ func draw(from *uint64) uint64 {
 	return hi ^ lo
 }
 
-// choose is cheaprand for choices that a program notices.
+// choose is cheaprand for choices that are visible to the program.
 func choose() uint32 {
 	if seeded && getg().bubble != nil {
 		return uint32(draw(&choices))
@@ -59,60 +60,60 @@ func choose() uint32 {
 	return cheaprand()
 }
 
-// What goroutines in bubbles allocate lies here, one after the other, and stays: there is no collector. Where it lies follows from what
-// they have allocated before, and from nothing else.
+// Goroutines in bubbles allocate sequentially from this arena, which is never collected. An object's address depends
+// only on their earlier allocations.
 const (
-	roomStart = 1 << 37
-	roomEnd   = roomStart + 1<<36
-	roomStep  = 64 << 20
+	arenaStart = 1 << 37
+	arenaEnd   = arenaStart + 1<<36
+	arenaStep  = 64 << 20
 )
 
-// roomNext is where the next object goes, and memory begins at roomMapped that the system was not asked for yet.
-var roomNext, roomMapped uintptr = roomStart, roomStart
+// arenaNext is the address of the next object, and arenaMapped is the end of the mapped memory.
+var arenaNext, arenaMapped uintptr = arenaStart, arenaStart
 
-func inRoom(p unsafe.Pointer) bool { return uintptr(p)-roomStart < roomEnd-roomStart }
+func inArena(p unsafe.Pointer) bool { return uintptr(p)-arenaStart < arenaEnd-arenaStart }
 
-// ownRoom says whether the program allocates in a bubble. When the runtime does for itself, it holds the thread or is on its stack: then
-// it is because its caches are empty, which depends on others.
-func ownRoom() bool {
+// useArena reports whether the program is allocating in a bubble. The runtime's own allocations hold the thread or run
+// on the system stack; they are excluded because they refill caches, which depends on other goroutines.
+func useArena() bool {
 	gp := getg()
 	return seeded && gp.bubble != nil && gp.m.locks == 0 && gp != gp.m.g0
 }
 
 func allocate(size uintptr) unsafe.Pointer {
-	p := roomNext
-	roomNext += (size + 7) &^ 7
-	if roomNext > roomMapped {
-		systemstack(moreRoom)
+	p := arenaNext
+	arenaNext += (size + 7) &^ 7
+	if arenaNext > arenaMapped {
+		systemstack(growArena)
 	}
 	return unsafe.Pointer(p)
 }
 
-func moreRoom() {
-	start := unsafe.Pointer(roomMapped)
-	n := alignUp(roomNext-roomMapped, roomStep)
-	if roomMapped+n > roomEnd || sysReserve(start, n, "bubbles") != start {
-		throw("there is no room for what bubbles allocate")
+func growArena() {
+	start := unsafe.Pointer(arenaMapped)
+	n := alignUp(arenaNext-arenaMapped, arenaStep)
+	if arenaMapped+n > arenaEnd || sysReserve(start, n, "bubbles") != start {
+		throw("bubble arena exhausted")
 	}
 	sysMap(start, n, &memstats.other_sys, "bubbles")
 	sysHugePage(start, n)
-	roomMapped += n
+	arenaMapped += n
 }
 `},
-	{"runtime/malloc.go", "	// It's possible for any malloc to trigger sweeping, which may in\n", `	if ownRoom() {
+	{"runtime/malloc.go", "	// It's possible for any malloc to trigger sweeping, which may in\n", `	if useArena() {
 		return allocate(size)
 	}
 	// It's possible for any malloc to trigger sweeping, which may in
 `},
 	{"runtime/mgc.go", "memstats.enablegc = true", "memstats.enablegc = false"},
-	// What the runtime keeps on behalf of whoever happens to run lies elsewhere, or is not kept.
+	// Keep the runtime's own allocations for the running goroutine out of the arena, or disable them.
 	{"runtime/panic.go", "	releasem(mp)\n	mp, pp = nil, nil\n\n	if d == nil {\n", "	if d == nil {\n		d = new(_defer)\n	}\n	releasem(mp)\n	if d == nil {\n"},
 	{"internal/abi/switch.go", "		return true\n	default:\n", "		return false\n	default:\n"},
-	// Finalizers, weak pointers and bubbles look for what they know of an object where the collector has it.
-	{"runtime/mfinal.go", "	// 0-length objects are okay.\n", "	if inRoom(p) {\n		return true\n	}\n"},
-	{"runtime/synctest.go", "		// This is probably a package var.\n", "		if inRoom(p) {\n			return bubbleAssocCurrentBubble\n		}\n"},
-	{"runtime/synctest.go", "	removespecial(p, _KindSpecialBubble)\n", "	if !inRoom(p) {\n		removespecial(p, _KindSpecialBubble)\n	}\n"},
-	// What is drawn while the program starts, such as the seeds of hashes.
+	// Finalizers, weak pointers and bubbles look up object metadata in the collector's heap, which excludes the arena.
+	{"runtime/mfinal.go", "	// 0-length objects are okay.\n", "	if inArena(p) {\n		return true\n	}\n"},
+	{"runtime/synctest.go", "		// This is probably a package var.\n", "		if inArena(p) {\n			return bubbleAssocCurrentBubble\n		}\n"},
+	{"runtime/synctest.go", "	removespecial(p, _KindSpecialBubble)\n", "	if !inArena(p) {\n		removespecial(p, _KindSpecialBubble)\n	}\n"},
+	// Fix the random values drawn at program start, such as hash seeds.
 	{"runtime/rand.go", "	globalRand.state.Init(*seed)\n", "	*seed = [32]byte{1}\n	globalRand.state.Init(*seed)\n"},
 	{"runtime/rand.go", "	mp := getg().m\n	c := &mp.chacha8\n", `	if gp := getg(); gp != gp.m.g0 {
 		if gp.bubble != nil {
@@ -126,7 +127,7 @@ func moreRoom() {
 	{"runtime/select.go", "j := cheaprandn(uint32(norder + 1))", "j := uint32(uint64(choose()) * uint64(norder+1) >> 32)"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = choose()"},
 	{"runtime/sema.go", "s.ticket = cheaprand() | 1", "s.ticket = choose() | 1"},
-	// As on WebAssembly: there is one processor, nobody takes it away, and goroutines run in the order in which they became able to.
+	// As on WebAssembly: one processor, no preemption, and goroutines run in the order in which they became runnable.
 	{"runtime/proc.go", "if procresize(procs) != nil", "if procresize(min(procs, 1)) != nil"},
 	{"runtime/proc.go", `const haveSysmon = GOARCH != "wasm"`, "const haveSysmon = false"},
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 && ", "if !seeded && pp.schedtick%61 == 0 && "},
@@ -135,9 +136,9 @@ func moreRoom() {
 
 func main() {
 	log.SetFlags(0)
-	from := flag.Uint64("from", 1, "the first seed")
-	seeds := flag.Uint64("seeds", 500, "how many")
-	trace := flag.Bool("trace", false, "print everything that happens")
+	from := flag.Uint64("from", 1, "first seed")
+	seeds := flag.Uint64("seeds", 500, "number of seeds")
+	trace := flag.Bool("trace", false, "print every event")
 	flag.Parse()
 	dir, err := os.MkdirTemp("", "duolog-exact-")
 	if err != nil {
@@ -149,7 +150,7 @@ func main() {
 	}
 }
 
-// run simulates seeds, as many at a time as there are processors.
+// run simulates seeds, one per processor at a time.
 func run(dir string, from, seeds uint64, trace bool) error {
 	program, err := compile(dir)
 	if err != nil {
@@ -165,12 +166,12 @@ func run(dir string, from, seeds uint64, trace bool) error {
 			if err == nil && seed < from+twice {
 				var again string
 				if again, err = simulate(program, seed, !trace); err == nil && hash.FindString(again) != hash.FindString(told) {
-					err = fmt.Errorf("it went another way when it was run again: %s", hash.FindString(again))
+					err = fmt.Errorf("the second run was not identical: %s", hash.FindString(again))
 				}
 			}
 			if err != nil {
 				failed.Add(1)
-				log.Printf("%s\nseed %d has failed: %v\nrun it again: make sim-seed SEED=%d", told, seed, err, seed)
+				log.Printf("%s\nseed %d failed: %v\nreproduce with: make sim-seed SEED=%d", told, seed, err, seed)
 			} else if trace {
 				log.Print(told)
 			}
@@ -178,17 +179,17 @@ func run(dir string, from, seeds uint64, trace bool) error {
 		})
 	}
 	_ = group.Wait() // none returns an error
-	log.Printf("%d simulations of whole nodes in %v, %d have failed", seeds, time.Since(began).Round(time.Second), failed.Load())
+	log.Printf("%d whole-node simulations in %v, %d failed", seeds, time.Since(began).Round(time.Second), failed.Load())
 	if failed.Load() > 0 {
-		return errors.New("the simulation has found something")
+		return errors.New("simulation failed")
 	}
 	return nil
 }
 
-// twice is how many seeds are run again, to see that they replay, and that it makes no difference whether somebody looks.
+// twice is the number of seeds that run twice, to check that they replay and that tracing makes no difference.
 const twice = 3
 
-// hash is how a simulation tells what happened in it.
+// hash matches the hash of all events in a simulation's output.
 var hash = regexp.MustCompile("hash [0-9a-f]{16}")
 
 func simulate(program string, seed uint64, trace bool) (told string, err error) {
@@ -210,7 +211,7 @@ func compile(dir string) (program string, err error) {
 	return program, build.Run()
 }
 
-// writeOverlay writes the changed files and the list that the go command wants of them.
+// writeOverlay writes the patched files and the overlay list for the go command.
 func writeOverlay(dir string) (name string, err error) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -228,7 +229,7 @@ func writeOverlay(dir string) (name string, err error) {
 			return "", err
 		}
 		if strings.Count(string(text), c.old) != 1 {
-			return "", fmt.Errorf("%s of %s has changed: %q is not in it once", c.file, runtime.Version(), c.old)
+			return "", fmt.Errorf("%s of %s has changed: %q does not occur exactly once", c.file, runtime.Version(), c.old)
 		}
 		replace[original] = filepath.Join(dir, strings.ReplaceAll(c.file, "/", "-"))
 		if err := os.WriteFile(replace[original], []byte(strings.Replace(string(text), c.old, c.new, 1)), 0o600); err != nil {
