@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// administer does something at the open listener.
+// administer runs an admin operation on the unsecured listener.
 func (l *lab) administer(ctx context.Context, do func(context.Context, *kgo.Client) error) error {
 	c, err := kgo.NewClient(kgo.SeedBrokers(l.listeners[open]), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
@@ -27,7 +27,7 @@ func (l *lab) administer(ctx context.Context, do func(context.Context, *kgo.Clie
 	return do(ctx, c)
 }
 
-// until waits for what the originals do after they have answered.
+// until retries done until it succeeds. The Apache brokers apply changes asynchronously, after responding.
 func until(ctx context.Context, done func() error) (err error) {
 	for range ticks.Every(ctx, 100*time.Millisecond) {
 		if err = done(); err == nil {
@@ -49,7 +49,8 @@ func addKafkaUser(ctx context.Context, c *kgo.Client) error {
 	return nil
 }
 
-// addKafkaRules makes the topics last: a broker that serves them has the user and the rules, too.
+// addKafkaRules creates the ACLs and then the topics, so a broker that serves the topics also has the user and the
+// ACLs.
 func addKafkaRules(ctx context.Context, c *kgo.Client) error {
 	admin := kadm.NewClient(c)
 	for _, rule := range []*kadm.ACLBuilder{
@@ -73,7 +74,7 @@ func addKafkaRules(ctx context.Context, c *kgo.Client) error {
 	})
 }
 
-// setUpRocketMQ makes the same user, rules and topics at Apache RocketMQ.
+// setUpRocketMQ creates the same user, ACLs and topics in Apache RocketMQ.
 func setUpRocketMQ(ctx context.Context, r *peers.RocketMQ) error {
 	ask := func(address string, request *remoting.Command) error {
 		dial := func(ctx context.Context, address string) (net.Conn, error) {
@@ -115,7 +116,8 @@ func setUpRocketMQ(ctx context.Context, r *peers.RocketMQ) error {
 	})
 }
 
-// checkStored reads the topics: whatever clients have said, they hold the messages of right credentials to the allowed topic, and no other.
+// checkStored verifies that the topics contain exactly the messages sent to the allowed topic with valid credentials,
+// regardless of what the clients reported.
 func (l *lab) checkStored(ctx context.Context, tries []try) error {
 	var got, want []string
 	for _, t := range tries {
@@ -136,7 +138,7 @@ func (l *lab) checkStored(ctx context.Context, tries []try) error {
 	slices.Sort(got)
 	slices.Sort(want)
 	if err == nil && !slices.Equal(slices.Compact(got), want) {
-		err = fmt.Errorf("the topics hold\n%q\nand should hold\n%q", got, want)
+		err = fmt.Errorf("stored messages: got\n%q\nwant\n%q", got, want)
 	}
 	return err
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// open is the listener for Kafka's clients at which the lab may do everything.
+// open is the unsecured Kafka listener, on which the test has full access.
 const open = "PLAINTEXT"
 
-// kafkaSettings are the same for a node of ours and for Apache Kafka.
+// kafkaSettings returns the settings shared by duolog and Apache Kafka.
 func (l *lab) kafkaSettings() []string {
 	return []string{
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + l.secrets.node, "ssl.truststore.type=PEM", "ssl.truststore.location=" + l.secrets.authority,
@@ -26,7 +26,7 @@ func (l *lab) kafkaSettings() []string {
 	}
 }
 
-// securedListeners finds ports for Kafka's clients, and returns them as the rest of a list of listeners.
+// securedListeners allocates ports for the secured Kafka listeners and returns them as a suffix for a listener list.
 func (l *lab) securedListeners() (list string, err error) {
 	names := []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 	free, err := node.FreeAddresses(len(names))
@@ -41,7 +41,7 @@ func (l *lab) noteRocketMQ(nameServer, grpc string) {
 	l.listeners["remoting"], l.listeners["remoting+TLS"], l.listeners["gRPC"], l.listeners["gRPC+TLS"] = nameServer, nameServer, grpc, grpc
 }
 
-// startNode starts one of ours. One user and Kafka's rules serve the clients of all protocols.
+// startNode starts a duolog node. One user and the Kafka ACLs apply to clients of all protocols.
 func (l *lab) startNode(ctx context.Context, binary string) error {
 	plain, err := node.FreeListeners()
 	secured, also := l.securedListeners()

@@ -16,12 +16,13 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// A way leads into a broker.
+// An authMethod is a combination of listener and authentication mechanism.
 type way struct{ listener, mechanism string }
 
 var saslMechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", oauthBearer}
 
-// A writer makes tries, and returns the broker's code for each: 0 for success, or noCode.
+// A writer runs attempts and returns the broker's error code for each: 0 for success, or noCode if the client reports
+// none.
 type writer func(ctx context.Context, tries []try) ([]int, error)
 
 const noCode = -1
@@ -65,7 +66,7 @@ func (l *lab) clients() []client {
 	}
 }
 
-// atOnce is how many tries a client makes at a time.
+// concurrency is the number of attempts that a client runs in parallel.
 const atOnce = 12
 
 func inProcess(write func(context.Context, try) (int, error)) writer {
@@ -87,7 +88,8 @@ func (l *lab) java(jars, source string) writer {
 	return l.program("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.home="+l.dir, "-Dlog4j2.level=OFF", "-cp", jars+"/*", folder+"programs/"+source)
 }
 
-// program runs one that gets the user and the authority's file as arguments, reads a try from each line, and writes "= CODE" for each.
+// program returns a writer that runs an external program. The program takes the user and the CA file as arguments,
+// reads one attempt per line, and prints "= CODE" for each.
 func (l *lab) program(name string, args ...string) writer {
 	return func(ctx context.Context, tries []try) (codes []int, err error) {
 		var lines, complaints strings.Builder
@@ -105,7 +107,7 @@ func (l *lab) program(name string, args ...string) writer {
 			}
 		}
 		if err != nil || len(codes) != len(tries) {
-			return nil, fmt.Errorf("%d answers to %d tries, %v:\n%s", len(codes), len(tries), cmd.ProcessState, &complaints)
+			return nil, fmt.Errorf("got %d results for %d attempts, %v:\n%s", len(codes), len(tries), cmd.ProcessState, &complaints)
 		}
 		return codes, nil
 	}

@@ -26,7 +26,7 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// tlsOf is nil for a try without TLS.
+// tlsOf returns the TLS config for t, or nil if t does not use TLS.
 func (l *lab) tlsOf(t try) (*tls.Config, error) {
 	if !t.tls() {
 		return nil, nil
@@ -68,7 +68,7 @@ func (l *lab) franz(ctx context.Context, t try) (int, error) {
 	return codeOf(err), nil
 }
 
-// bearer is a token for sarama.
+// bearer is a static OAuth token provider for sarama.
 type bearer string
 
 func (b bearer) Token() (*sarama.AccessToken, error) {
@@ -93,7 +93,7 @@ func (l *lab) sarama(_ context.Context, t try) (code int, err error) {
 	return codeOf(err), p.Close()
 }
 
-// rocketGo asks for the route first: a send hides why it has got none.
+// rocketGo queries the route first, because a send hides the cause of a failed route lookup.
 func rocketGo(ctx context.Context, t try) (int, error) {
 	var as primitive.Credentials
 	if t.logsIn() {
@@ -103,7 +103,7 @@ func rocketGo(ctx context.Context, t try) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = a.Close() }() // it was only asked
+	defer func() { _ = a.Close() }() // read-only client
 	if _, err := a.FetchPublishMessageQueues(ctx, t.topic); err != nil {
 		return codeOf(err), nil
 	}
@@ -121,7 +121,7 @@ func rocketGo(ctx context.Context, t try) (int, error) {
 
 var remotingCode = regexp.MustCompile(`(?i)code: ?(\d+)`)
 
-// codeOf finds the broker's code in an error of any of the three.
+// codeOf extracts the broker's error code from an error of any of the three Go clients.
 func codeOf(err error) int {
 	if err == nil {
 		return 0

@@ -20,23 +20,23 @@ const (
 	timeout   = 45 * time.Minute
 )
 
-// lab is one run against one broker.
+// lab holds the state of one run against one broker.
 type lab struct {
-	dir       string // scratch
+	dir       string // temporary directory
 	home      *clients.Home
 	secrets   *secrets
-	listeners map[string]string // addresses by name, as far as the broker has them
-	stops     []func() error    // end what was started
+	listeners map[string]string // addresses of the broker's listeners, by name
+	stops     []func() error    // cleanup functions
 }
 
-// Run makes all tries.
+// Run runs all attempts.
 func Run(ctx context.Context, args []string) (err error) {
 	f := flag.NewFlagSet("access", flag.ExitOnError)
-	binary := f.String("binary", "bin/duolog", "the node's binary")
-	cache := f.String("cache", ".cache/conformance", "where the clients are installed")
-	peer := f.String("peer", "", "write the answers of this original to "+originals+": kafka or rocketmq")
-	only := f.String("only", "", "use only these clients, separated by commas")
-	_ = f.Parse(args) // ends the program if it fails
+	binary := f.String("binary", "bin/duolog", "path to the duolog binary")
+	cache := f.String("cache", ".cache/conformance", "directory in which the clients are installed")
+	peer := f.String("peer", "", "record the results of this Apache broker in "+originals+": kafka or rocketmq")
+	only := f.String("only", "", "comma-separated list of clients to run")
+	_ = f.Parse(args) // exits on error
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	text, err := os.ReadFile(originals)
@@ -87,7 +87,7 @@ func (l *lab) start(ctx context.Context, peer, binary, cache string) (err error)
 	case "rocketmq":
 		return l.startRocketMQ(ctx)
 	}
-	return fmt.Errorf("-peer %s: kafka and rocketmq are known", peer)
+	return fmt.Errorf("invalid -peer %s: must be kafka or rocketmq", peer)
 }
 
 func (l *lab) tryAll(ctx context.Context, only string) (all []try, got table, err error) {
@@ -111,10 +111,10 @@ func (l *lab) tryAll(ctx context.Context, only string) (all []try, got table, er
 			got.set(t.row(), t.topic, c.outcome(codes[i]))
 		}
 		all = append(all, tries...)
-		fmt.Printf("%-20s %4d tries %7d ms\n", c.name, len(tries), time.Since(began).Milliseconds())
+		fmt.Printf("%-20s %4d attempts %7d ms\n", c.name, len(tries), time.Since(began).Milliseconds())
 	}
 	if len(all) == 0 {
-		return nil, nil, errors.New("no client has such a name")
+		return nil, nil, errors.New("no client matches -only")
 	}
 	return all, got, nil
 }
@@ -125,11 +125,11 @@ func compare(tries []try, got, want table) error {
 	for _, t := range tries {
 		switch ours, original := got[t.row()][t.topic], want[t.row()][t.topic]; {
 		case ours != t.ours(original):
-			failures = append(failures, fmt.Errorf("%s, topic %s: %s, and the original %q", t.row(), t.topic, ours, original))
+			failures = append(failures, fmt.Errorf("%s, topic %s: got %s, Apache result is %q", t.row(), t.topic, ours, original))
 		case ours == original:
 			same++
 		}
 	}
-	fmt.Printf("%d tries: %d as the originals, %d otherwise on purpose, %d wrong\n", len(tries), same, len(tries)-same-len(failures), len(failures))
+	fmt.Printf("%d attempts: %d match Apache, %d differ intentionally, %d failed\n", len(tries), same, len(tries)-same-len(failures), len(failures))
 	return errors.Join(failures...)
 }

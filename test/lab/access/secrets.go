@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/internal/authority"
 )
 
-// user is who all clients want to be, and root who sets RocketMQ's rules up.
+// All clients authenticate as user. root sets up the RocketMQ ACLs.
 const (
 	user       = "alice"
 	root       = "root"
@@ -24,9 +24,9 @@ const (
 
 var passwords = map[string]string{right: "present-password", wrong: "guessed-password", expired: "replaced-password"}
 
-// secrets are what brokers and clients show, the latter by their credentials.
+// secrets holds the credentials of brokers and clients. Client secrets are keyed by credential kind.
 type secrets struct {
-	authority, node, keySet string // files
+	authority, node, keySet string // file paths
 	certificates, tokens    map[string]string
 }
 
@@ -47,7 +47,7 @@ func newSecrets(dir string) (*secrets, error) {
 
 func (s *secrets) issueCertificates(dir string) error {
 	ca, err := authority.New("shop")
-	namesake, also := authority.New("shop") // clients show a certificate only if the broker names its authority
+	namesake, also := authority.New("shop") // same name: clients send a certificate only if the broker lists its CA
 	if err = errors.Join(err, also); err != nil {
 		return err
 	}

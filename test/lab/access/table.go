@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 )
 
-// Credentials that a client comes with.
+// Kinds of client credentials.
 const (
 	right   = "right"
 	wrong   = "wrong"
@@ -17,7 +17,7 @@ const (
 	missing = "missing"
 )
 
-// Topics that it writes to. It may see the denied one, so the write itself is what is refused.
+// Target topics. The client can describe the denied topic, so the write itself is denied.
 const (
 	allowed = "allowed"
 	denied  = "denied"
@@ -32,21 +32,21 @@ const (
 	oauthBearer = "OAUTHBEARER"
 )
 
-// Outcomes besides the names of codes.
+// Outcomes other than error code names.
 const (
 	stored = "stored"
-	cutOff = "cut-off" // the client tells no code; sarama forgets that of a failed login
+	cutOff = "cut-off" // the client reports no code; sarama drops the code of an authentication failure
 )
 
-// A try is one write of one client. Programs in other languages read it from a line; see String.
+// An attempt is one write by one client. Programs in other languages read it as a line; see String.
 type try struct {
 	client, listener, mechanism, credentials, topic string
 
 	address string
-	secret  string // a password, a token, or the file of a key and its certificate; "" if it is missing
+	secret  string // password, token, or path of a key and certificate; "" if missing
 }
 
-// triesOf are all that a client makes by one way.
+// attemptsOf returns all attempts of a client for one listener and mechanism.
 func triesOf(client, listener, mechanism, address string, s *secrets) (all []try) {
 	for _, credentials := range []string{right, wrong, expired, missing} {
 		for _, topic := range topics {
@@ -60,13 +60,13 @@ func (t try) tls() bool {
 	return strings.HasSuffix(t.listener, "SSL") || strings.HasSuffix(t.listener, "TLS")
 }
 
-// row names the tries that differ in their topic alone.
+// row returns the table key shared by attempts that differ only in their topic.
 func (t try) row() string {
 	return strings.Join([]string{t.client, t.listener, t.mechanism, t.credentials}, " ")
 }
 
-// patienceMillis is when a client gives up. Some try again until then if they are cut off, so it is short where no answer is expected. That nothing of
-// theirs was stored is checked apart.
+// timeoutMillis returns the client timeout. Some clients retry until the timeout when disconnected, so it is short if
+// no response is expected. checkStored verifies separately that such writes were not stored.
 func (t try) patienceMillis() int {
 	if t.credentials == missing || t.mechanism == certificate && t.credentials != right {
 		return 3_000
@@ -74,23 +74,23 @@ func (t try) patienceMillis() int {
 	return 120_000
 }
 
-// String is the line for programs. They send the row as the message.
+// String returns the input line for external programs. They send the row key as the message.
 func (t try) String() string {
 	return fmt.Sprintf("%s\t%s\t%t\t%s\t%s\t%s\t%d", t.row(), t.address, t.tls(), t.mechanism, t.secret, t.topic, t.patienceMillis())
 }
 
-// ours is the answer that a node of ours has to give where the original has given one.
+// expected returns the outcome required of duolog, given the Apache broker's outcome.
 func (t try) ours(original string) string {
 	if strings.HasPrefix(t.listener, "remoting") && t.credentials != right {
-		return "NO_PERMISSION" // Apache RocketMQ's name server asks for no signature, and tells anybody whether a topic exists
+		return "NO_PERMISSION" // Apache RocketMQ's name server requires no signature and reveals whether a topic exists
 	}
 	if strings.HasPrefix(t.listener, "gRPC") && original == cutOff {
-		return "UNAUTHORIZED" // at the proxy, a producer that may not write fails without a code
+		return "UNAUTHORIZED" // with Apache's proxy, an unauthorized producer fails without a code
 	}
 	return original
 }
 
-// table has outcomes by row and topic.
+// table holds outcomes by row and topic.
 type table map[string]map[string]string
 
 func (t table) set(row, topic, outcome string) {
@@ -125,6 +125,6 @@ func (t table) text() []byte {
 	for _, row := range slices.Sorted(maps.Keys(t)) {
 		line(row, t[row][allowed], t[row][denied], t[row][unknown])
 	}
-	_ = w.Flush() // into memory
+	_ = w.Flush() // writes to memory
 	return out.Bytes()
 }

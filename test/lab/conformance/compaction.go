@@ -7,13 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// compactionSettings have a topic compacted after a moment, and forget deleted keys at once.
+// compactionSettings make a topic compact quickly and drop tombstones immediately.
 var compactionSettings = map[string]string{
 	"cleanup.policy": "compact", "segment.ms": "500", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "0",
 }
 
-// compactedTopic writes ten keys five times, deletes two of them, and waits until the newest record of each key is all that is left, at the
-// offset that it always had. Apache Kafka looks at a topic again only when something is written, so something is.
+// compactedTopic writes ten keys five times, deletes two of them, and waits until only the latest record of each key
+// remains, at its original offset. It keeps writing tick records, because Apache Kafka compacts a topic again only
+// after a write.
 func compactedTopic(s *stage) {
 	topic, settings := s.own("values"), map[string]*string{}
 	for name, value := range compactionSettings {
@@ -36,7 +37,7 @@ func compactedTopic(s *stage) {
 	s.write(s.runner.kafka, records...)
 
 	client, ticks := s.franz(), 0
-	s.becomes("what kcat reads of the compacted topic", left, func() (any, error) {
+	s.becomes("kcat output for the compacted topic", left, func() (any, error) {
 		if err := client.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Key: []byte("tick"), Value: []byte("…")}).FirstErr(); err != nil {
 			return nil, err
 		}
@@ -45,15 +46,15 @@ func compactedTopic(s *stage) {
 	})
 	out := s.mustTool("consumer.ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", fmt.Sprint(len(left)),
 		"--formatter-property", "print.offset=true", "--formatter-property", "print.key=true", "--formatter-property", "key.separator= ")
-	s.equal("what the console consumer reads", withoutTicks(strings.ReplaceAll(out, "Offset:", "")), left)
+	s.equal("console consumer output", withoutTicks(strings.ReplaceAll(out, "Offset:", "")), left)
 
 	ends, err := s.admin().ListEndOffsets(s.ctx, topic)
-	s.check(err, "the end of %s", topic)
+	s.check(err, "list end offsets of %s", topic)
 	end, _ := ends.Lookup(topic, 0)
-	s.equal("the topic's end", end.Offset, int64(len(records)+ticks))
+	s.equal("log end offset", end.Offset, int64(len(records)+ticks))
 }
 
-// withoutTicks are the lines of a reader but for those that only keep the compaction going.
+// withoutTicks returns a consumer's output lines without the tick records that trigger compaction.
 func withoutTicks(text string) []string {
 	var lines []string
 	for line := range strings.Lines(text) {

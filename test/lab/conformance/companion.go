@@ -11,19 +11,19 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// A companion is a program that runs beside a scenario, until it is killed or the scenario ends.
+// A companion is a background process that runs until it is killed or the scenario ends.
 type companion struct {
 	s       *stage
 	name    string
-	log     string // the file with what it says
+	log     string // path of the output file
 	command *exec.Cmd
-	exited  chan struct{} // closed when the process is gone
+	exited  chan struct{} // closed when the process exits
 }
 
-// patience is how long a companion may take for anything. On a quiet machine nothing takes a fifth of it.
+// waitTimeout limits each wait for a companion. On an idle machine, no step takes a fifth of it.
 const patience = 3 * time.Minute
 
-// launch starts a command as a companion. What it says is added to a file, which all of the same name share.
+// launch starts a command as a companion. Its output is appended to a log file shared by all companions of that name.
 func (s *stage) launch(name string, command *exec.Cmd) *companion {
 	c := &companion{s: s, name: name, log: filepath.Join(s.dir, name+".log"), command: command, exited: make(chan struct{})}
 	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -33,7 +33,7 @@ func (s *stage) launch(name string, command *exec.Cmd) *companion {
 		command.SysProcAttr = node.DieWithParent()
 	}
 	err = command.Start()
-	_ = log.Close() // the process has its own
+	_ = log.Close() // the child process has its own descriptor
 	s.check(err, "start %s", name)
 	fmt.Fprintf(&s.transcript, "$ %s … &   → pid %d\n", filepath.Base(command.Path), command.Process.Pid)
 	go func() {
@@ -44,41 +44,41 @@ func (s *stage) launch(name string, command *exec.Cmd) *companion {
 	return c
 }
 
-// launchJVM starts a class of the ecosystem's jars.
+// launchJVM starts a class from the ecosystem jars.
 func (s *stage) launchJVM(name, class string, args ...string) *companion {
 	return s.launch(name, exec.Command("java", s.launcher(s.runner.home.Ecosystem+"/*", class, args...)...))
 }
 
-// launcher are the arguments with which java starts a class and gives it its own, with the flags of s.jvm and a heap that a server can
-// live in.
+// launcher returns the java arguments that run class with args, using the flags of s.jvm and a heap large enough for a
+// server.
 func (s *stage) launcher(classes, class string, args ...string) []string {
 	return append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx400m", "-Dfile.encoding=UTF-8", "-Dlog4j2.level=WARN",
 		"-cp", classes, class}, args...)
 }
 
-// kill ends it at once (SIGKILL), and waits until it is gone.
+// kill sends SIGKILL and waits for the process to exit.
 func (c *companion) kill() {
-	_ = c.command.Process.Kill() // fails only if it is gone already
+	_ = c.command.Process.Kill() // fails only if the process has already exited
 	<-c.exited
 }
 
-// expect waits until what is looked at becomes what is wanted, as long as the companion lives. While it cannot be had yet, look returns
-// the error.
+// expect polls look until it returns want, and fails if the companion exits first. look returns an error while the
+// value is not yet available.
 func (c *companion) expect(what string, want any, look func() (any, error)) {
 	if problem := c.s.await(what, want, look, c.exited); problem != "" {
-		said, _ := os.ReadFile(c.log) // only ever part of a failure
-		c.s.fatal("%s; %s said:\n%s", problem, c.name, clip(string(said)))
+		said, _ := os.ReadFile(c.log) // used only in the failure message
+		c.s.fatal("%s; output of %s:\n%s", problem, c.name, clip(string(said)))
 	}
 }
 
-// becomes is expect without a companion.
+// eventually is like expect, without a companion.
 func (s *stage) becomes(what string, want any, look func() (any, error)) {
 	if problem := s.await(what, want, look, nil); problem != "" {
 		s.fatal("%s", problem)
 	}
 }
 
-// await looks until it sees what is wanted, and returns what was wrong if it gives up.
+// await polls look until it returns want. It returns a failure message if it gives up.
 func (s *stage) await(what string, want any, look func() (any, error), ended <-chan struct{}) string {
 	again, late := time.NewTicker(100*time.Millisecond), time.NewTimer(patience)
 	defer again.Stop()
@@ -96,9 +96,9 @@ func (s *stage) await(what string, want any, look func() (any, error), ended <-c
 		case <-again.C:
 			continue
 		case <-ended:
-			why = "the program has ended"
+			why = "the program exited"
 		case <-late.C:
-			why = fmt.Sprint("nothing else came for ", patience)
+			why = fmt.Sprint("timed out after ", patience)
 		case <-s.ctx.Done():
 			why = s.ctx.Err().Error()
 		}

@@ -15,7 +15,8 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// connectProperties are a worker of Kafka Connect in distributed mode, which commits soon and does not wait for workers that are gone.
+// connectProperties configure a distributed Kafka Connect worker that commits often and rebalances without waiting for
+// departed workers.
 const connectProperties = `bootstrap.servers=%[1]s
 group.id=%[2]s
 offset.storage.topic=%[2]s-offsets
@@ -38,14 +39,14 @@ listeners=http://%[3]s
 plugin.discovery=service_load
 `
 
-// A connectWorker is one process of Kafka Connect, and its REST interface.
+// A connectWorker is a Kafka Connect process and its REST API.
 type connectWorker struct {
 	*companion
 	address    string
-	properties string // a file
+	properties string // file path
 }
 
-// connect starts a worker, with further lines of settings, and waits until it serves.
+// connect starts a worker with additional settings and waits until it is ready.
 func (s *stage) connect(settings ...string) *connectWorker {
 	addresses, err := node.FreeAddresses(1)
 	s.check(err, "a port for Connect")
@@ -56,7 +57,7 @@ func (s *stage) connect(settings ...string) *connectWorker {
 	return w
 }
 
-// begin starts the process, for the first time or again.
+// begin starts or restarts the process.
 func (w *connectWorker) begin(s *stage) {
 	w.companion = s.launchJVM("connect", "org.apache.kafka.connect.cli.ConnectDistributed", w.properties)
 	w.expect("Connect is ready", true, func() (any, error) {
@@ -65,7 +66,7 @@ func (w *connectWorker) begin(s *stage) {
 	})
 }
 
-// call sends a request to the REST interface and returns the answer's JSON in compact form, with sorted names.
+// call sends a REST request and returns the response as compact JSON with sorted keys.
 func (w *connectWorker) call(method, path string, body any) (string, error) {
 	encoded, err := json.Marshal(body)
 	if err != nil {
@@ -80,7 +81,7 @@ func (w *connectWorker) call(method, path string, body any) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = response.Body.Close() }() // it was only read
+	defer func() { _ = response.Body.Close() }() // read-only
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
 		return "", err
@@ -96,7 +97,7 @@ func (w *connectWorker) call(method, path string, body any) (string, error) {
 	return string(sorted), err
 }
 
-// add creates a connector; values of its configuration are given in pairs.
+// add creates a connector from alternating config keys and values.
 func (w *connectWorker) add(name string, pairs ...string) {
 	config := map[string]string{"tasks.max": "1"}
 	for i := 0; i < len(pairs); i += 2 {
@@ -106,24 +107,24 @@ func (w *connectWorker) add(name string, pairs ...string) {
 	w.s.check(err, "create the connector %s", name)
 }
 
-// hasCommitted waits until a connector has committed an offset, as its offsets show it.
+// hasCommitted waits until the connector's offsets endpoint shows offset.
 func (w *connectWorker) hasCommitted(connector, offset string) {
 	w.expect("offsets that "+connector+" has committed", offset, func() (any, error) {
 		return w.call(http.MethodGet, "/connectors/"+connector+"/offsets", nil)
 	})
 }
 
-// connectLines is how many lines go there and back. Half of them come while the worker is gone.
+// connectLines is the number of lines copied. Half of them are written while the worker is down.
 const connectLines = 1000
 
-// connectFiles copies a file through a topic by the file connectors. The worker is killed on the way; the one after it knows the
-// connectors, and how far each was.
+// connectFiles copies a file through a topic with the file connectors. The worker is killed midway, and the restarted
+// worker must recover the connectors and their offsets.
 func connectFiles(s *stage) {
 	topic, in, out := s.own("lines"), filepath.Join(s.dir, "in.txt"), filepath.Join(s.dir, "out.txt")
 	var lines strings.Builder
 	write := func(from, to int) {
 		for i := from; i < to; i++ {
-			fmt.Fprintf(&lines, "line %d\n", i) // the connector counts characters, but finds its place again by bytes
+			fmt.Fprintf(&lines, "line %d\n", i) // ASCII only: the connector counts characters but seeks by bytes
 		}
 		s.check(os.WriteFile(in, []byte(lines.String()), 0o644), "write the file to copy")
 	}
@@ -147,16 +148,16 @@ func connectFiles(s *stage) {
 	s.compacted(s.own("connect-offsets"), s.own("connect-configs"), s.own("connect-status"))
 }
 
-// connectKills is how often the worker is killed while it copies exactly once.
+// connectKills is the number of times the worker is killed in the exactly-once scenario.
 const connectKills = 2
 
-// connectExactlyOnce copies a growing file into a topic, where the records and how far the file was read are written in one transaction.
-// The worker is killed on the way again and again. Whoever reads what is committed sees each line once, in its turn.
+// connectExactlyOnce copies a growing file into a topic, writing the records and the source offset in one transaction.
+// The worker is killed repeatedly. A read_committed consumer must see each line once, in order.
 func connectExactlyOnce(s *stage) {
 	topic := s.newTopic("lines", 1)
 	in, err := os.Create(filepath.Join(s.dir, "in.txt"))
 	s.check(err, "make the file to copy")
-	s.atEnd(func() { _ = in.Close() }) // nobody needs it any more
+	s.atEnd(func() { _ = in.Close() }) // no longer read
 	lines := 0
 	grow := func() {
 		for range 100 {
@@ -184,7 +185,7 @@ func connectExactlyOnce(s *stage) {
 	}
 }
 
-// compacted holds topics to have been made as compacted ones.
+// compacted asserts that the topics were created with compaction enabled.
 func (s *stage) compacted(topics ...string) {
 	configs, err := s.admin().DescribeTopicConfigs(s.ctx, topics...)
 	s.check(err, "the settings of %v", topics)

@@ -13,24 +13,25 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// nobody is the user as whom a server runs that refuses root.
+// unprivilegedUID runs servers that cannot run as root.
 const nobody = "65534"
 
-// A database is a PostgreSQL server of a scenario.
+// A database is a scenario's PostgreSQL server.
 type database struct {
 	*companion
-	programs string // the folder with psql
+	programs string // directory containing psql
 	port     string
 	env      []string
 }
 
-// postgreSQL unpacks Debian's server into a folder that a user without rights can read, makes a database and serves it.
+// postgreSQL unpacks Debian's server into a directory readable by an unprivileged user, creates a database and starts
+// the server.
 func (s *stage) postgreSQL() *database {
 	root, err := os.MkdirTemp("", "duolog-postgresql-")
 	s.check(err, "a folder for PostgreSQL")
 	s.atEnd(func() { _ = os.RemoveAll(root) })
-	s.check(os.Chmod(root, 0o755), "let others read %s", root)
-	packages, _ := filepath.Glob(s.runner.home.PostgreSQL + "/*.deb") // the pattern is right
+	s.check(os.Chmod(root, 0o755), "make %s world-readable", root)
+	packages, _ := filepath.Glob(s.runner.home.PostgreSQL + "/*.deb") // the pattern is valid
 	for _, file := range packages {
 		s.must("", "dpkg-deb", "--extract", file, root)
 	}
@@ -44,21 +45,21 @@ func (s *stage) postgreSQL() *database {
 	data := filepath.Join(root, "data")
 	s.check(os.Mkdir(data, 0o700), "a folder for the data")
 	if os.Geteuid() == 0 {
-		s.check(exec.Command("chown", nobody, data).Run(), "give away %s", data)
+		s.check(exec.Command("chown", nobody, data).Run(), "chown %s", data)
 	}
 	initdb := db.command("initdb", "-D", data, "-A", "trust", "-U", "postgres", "-E", "UTF8", "--no-sync")
 	out, err := initdb.CombinedOutput()
 	s.check(err, "initdb: %s", out)
 	db.companion = s.launch("postgresql", db.command("postgres", "-D", data, "-p", port, "-c", "listen_addresses=127.0.0.1",
 		"-c", "unix_socket_directories=", "-c", "wal_level=logical", "-c", "fsync=off"))
-	db.expect("the database answers", "1", func() (any, error) { return db.query("SELECT 1") })
+	db.expect("the database is ready", "1", func() (any, error) { return db.query("SELECT 1") })
 	return db
 }
 
-// command is a program of PostgreSQL, as a user whom it accepts.
+// command returns a command that runs a PostgreSQL program as a non-root user.
 func (db *database) command(program string, args ...string) *exec.Cmd {
 	args = append([]string{filepath.Join(db.programs, program)}, args...)
-	if os.Geteuid() == 0 { // and the new user must ask anew to end with its parent
+	if os.Geteuid() == 0 { // changing the user clears the parent death signal, so set it again
 		args = append([]string{"setpriv", "--reuid", nobody, "--regid", nobody, "--clear-groups", "--pdeathsig", "KILL"}, args...)
 	}
 	command := exec.Command(args[0], args[1:]...)
@@ -66,7 +67,7 @@ func (db *database) command(program string, args ...string) *exec.Cmd {
 	return command
 }
 
-// query runs statements and returns what the last one answers.
+// query runs statements and returns the result of the last one.
 func (db *database) query(statements string) (string, error) {
 	out, err := db.command("psql", "-h", "127.0.0.1", "-p", db.port, "-U", "postgres", "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-c", statements).CombinedOutput()
 	if err != nil {
@@ -80,7 +81,8 @@ func (db *database) do(statements string) {
 	db.s.check(err, "%s", statements)
 }
 
-// debeziumPostgreSQL has Debezium tell what happens to a table. RocketMQ's consumer reads it from our broker, Kafka's from Apache Kafka.
+// debeziumPostgreSQL captures a table's changes with Debezium. A RocketMQ consumer reads them from duolog; with Apache
+// Kafka, a Kafka consumer does.
 func debeziumPostgreSQL(s *stage) {
 	db := s.postgreSQL()
 	db.do("CREATE TABLE orders (id int PRIMARY KEY, state text); INSERT INTO orders VALUES (1, 'new'), (2, 'neu'), (3, '新')")
@@ -100,7 +102,7 @@ func debeziumPostgreSQL(s *stage) {
 	w.expect("changes after an insert, an update and a delete", append(snapshot, `{"id":4} c new`, `{"id":4} u paid`, `{"id":1} d `, `{"id":1} tombstone`), changes)
 }
 
-// changes reads a topic of Debezium: each record's key, what was done ("r" is a row that was there before) and the row's new state.
+// changes reads a Debezium topic and returns each record's key, operation ("r" for a snapshot row) and new row state.
 func (s *stage) changes(w *connectWorker, topic string) func() (any, error) {
 	if s.runner.nameServer == "" {
 		records := s.follow(topic)
@@ -129,7 +131,7 @@ func (s *stage) changes(w *connectWorker, topic string) func() (any, error) {
 	}
 }
 
-// change is a record of Debezium in a few words.
+// change summarizes a Debezium record.
 func change(key string, value []byte) string {
 	if len(value) == 0 {
 		return key + " tombstone"

@@ -1,19 +1,20 @@
-// Package conformance lets clients that others wrote judge a broker, over real sockets: sarama, franz-go, kcat,
-// confluent-kafka, kafkajs, Apache Kafka's Java client and its command-line tools, RocketMQ's Java client in two lines, and
-// rocketmq-client-go. They know nothing of us.
+// Package conformance tests a broker with unmodified third-party clients over real sockets: sarama, franz-go, kcat,
+// confluent-kafka, kafkajs, Apache Kafka's Java client and command-line tools, two major versions of RocketMQ's Java
+// client, and rocketmq-client-go.
 //
-//	go run ./test/lab conformance -binary bin/duolog        # a fresh node of ours
-//	go run ./test/lab conformance -nodes 3                  # three of them, as one cluster
-//	go run ./test/lab conformance -peer kafka               # the same scenarios against Apache Kafka itself
-//	go run ./test/lab conformance -peer rocketmq            # those of RocketMQ's clients against Apache RocketMQ
-//	go run ./test/lab conformance -only kcat,tools/topics   # some of them
-//	go run ./test/lab ecosystem                             # programs around Kafka, with compacted topics and transactions
+//	go run ./test/lab conformance -binary bin/duolog        # a new duolog node
+//	go run ./test/lab conformance -nodes 3                  # a three-node cluster
+//	go run ./test/lab conformance -peer kafka               # the same scenarios against Apache Kafka
+//	go run ./test/lab conformance -peer rocketmq            # the RocketMQ scenarios against Apache RocketMQ
+//	go run ./test/lab conformance -only kcat,tools/topics   # a subset
+//	go run ./test/lab ecosystem                             # Kafka ecosystem tools: compaction and transactions
 //
-// A scenario (scenarios.go lists them) has topics and groups of its own, runs a client as its user would, and checks what
-// came of it: records with keys, headers, times and offsets, exit codes, the text that people and scripts read. One line
-// tells each scenario's end; a failure says what was expected and shows the commands and their output. Because the same
-// scenarios pass against Apache Kafka and Apache RocketMQ, what they expect is what those do and not what we believe.
+// A scenario (listed in scenarios.go) uses its own topics and groups, runs a client as a user would, and checks the
+// result: records with keys, headers, timestamps and offsets, exit codes, and command output. Each scenario prints one
+// line. A failure shows the expected value, the commands and their output. The same scenarios pass against Apache Kafka
+// and Apache RocketMQ, which validates the expectations.
 //
-// In other languages there is one small program per client under programs/. It speaks lines of JSON: what to do in its
-// arguments, records in on standard input and out on standard output; deciding what is right stays here, in Go. RocketMQ's clients tell whole stories (rocketmq_stories.go) and what they found.
+// Each client in another language has a small driver program under programs/. It takes the operation as arguments and
+// exchanges records as JSON lines on standard input and output. All assertions are in Go. The RocketMQ drivers run
+// complete test cases (rocketmq_cases.go) and print their results.
 package conformance

@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// ecosystemScenarios run programs of Kafka's world that keep their state in compacted topics, or write in transactions. Most are killed, or
-// stopped, and go on from what the broker kept for them.
+// ecosystemScenarios run Kafka ecosystem programs that keep state in compacted topics or write in transactions. Most
+// are killed or stopped and must resume from the state stored in the broker.
 func ecosystemScenarios() []scenario {
 	return []scenario{
 		{"streams/word-count", streamsWordCount}, // the longest
@@ -28,20 +28,21 @@ func ecosystemScenarios() []scenario {
 	}
 }
 
-// RunEcosystem judges a broker by those programs. It is apart from Run since they are heavy: most are servers in a JVM of their own.
+// RunEcosystem runs the ecosystem scenarios. It is separate from Run because they are expensive: most start a server in
+// its own JVM.
 func RunEcosystem(ctx context.Context, args []string) error {
 	var o options
 	f := flag.NewFlagSet("ecosystem", flag.ExitOnError)
-	f.StringVar(&o.binary, "binary", "bin/duolog", "the node's binary")
-	f.StringVar(&o.cache, "cache", ".cache/conformance", "where the programs are installed")
-	f.StringVar(&o.peer, "peer", "", "judge this original instead, which is started: kafka")
+	f.StringVar(&o.binary, "binary", "bin/duolog", "path to the duolog binary")
+	f.StringVar(&o.cache, "cache", ".cache/conformance", "directory in which the programs are installed")
+	f.StringVar(&o.peer, "peer", "", "start and test this Apache broker instead of duolog: kafka")
 	f.StringVar(&o.only, "only", "", "run only scenarios whose names start with one of these, separated by commas")
-	f.IntVar(&o.workers, "workers", 3, "scenarios at a time")
-	f.IntVar(&o.nodes, "nodes", 1, "how many nodes of ours are judged, as one cluster")
-	f.BoolVar(&o.verbose, "v", false, "show what the nodes log")
-	_ = f.Parse(args) // ends the program if it fails
+	f.IntVar(&o.workers, "workers", 3, "number of scenarios to run in parallel")
+	f.IntVar(&o.nodes, "nodes", 1, "number of duolog nodes in the cluster")
+	f.BoolVar(&o.verbose, "v", false, "print the node logs")
+	_ = f.Parse(args) // exits on error
 	if o.peer != "" && o.peer != "kafka" {
-		return fmt.Errorf("-peer %s: only kafka can be judged by these programs", o.peer)
+		return fmt.Errorf("invalid -peer %s: the ecosystem scenarios support only kafka", o.peer)
 	}
 	return runEcosystem(ctx, o)
 }

@@ -9,22 +9,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A speaker is a client that can write samples and read them.
+// A kafkaClient is a client that can produce and consume sample records.
 type speaker struct {
 	name   string
-	codecs []string // what it can write and read
-	// write writes records and returns them with the offsets that it was told; a client that is not told returns nil.
+	codecs []string // supported compression codecs
+	// write produces records and returns them with their assigned offsets, or nil if the client does not report
+	// offsets.
 	write func(s *stage, records []record) []record
-	// read reads as a member of a group until it has n records, and commits.
+	// read consumes n records as a group member and commits.
 	read func(s *stage, group string, n int, topics []string) []record
 }
 
 var allCodecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// sampleCount is how many records each topic of an exchange has.
+// sampleCount is the number of records in each topic of an exchange.
 const sampleCount = 42
 
-// speakers are all clients that can hold such a conversation.
+// kafkaClients returns all clients that take part in the exchanges.
 func speakers() []speaker {
 	return []speaker{
 		{"sarama", allCodecs, writeSarama, readSarama},
@@ -35,8 +36,8 @@ func speakers() []speaker {
 	}
 }
 
-// exchanges are two scenarios per client: it writes in each codec, and franz-go reads what came; another client has
-// written in each codec, and it reads that as a member of a group and commits.
+// exchanges returns two scenarios per client. In one, the client produces with each codec and franz-go consumes. In the
+// other, another client produces with each codec and the client consumes as a group member and commits.
 func exchanges() []scenario {
 	var list []scenario
 	for _, speaker := range speakers() {
@@ -47,7 +48,7 @@ func exchanges() []scenario {
 	return list
 }
 
-// filteredReads have each client read what its group wants alone.
+// filteredReads check that each client receives only the records that match its group's filter.
 func filteredReads() []scenario {
 	var list []scenario
 	for _, speaker := range speakers() {
@@ -69,7 +70,7 @@ func (s *stage) filtered(r speaker) {
 func (s *stage) writes(w speaker) {
 	want, topics := s.samplesIn(w.codecs)
 	if told := w.write(s, want); told != nil {
-		s.sameRecords(w.name+" was told", told, want)
+		s.sameRecords("offsets reported to "+w.name, told, want)
 	}
 	s.sameRecords("written by "+w.name, s.fetchAll(len(want), topics...), want)
 }
@@ -86,7 +87,7 @@ func (s *stage) reads(r speaker) {
 	s.committed(group, want)
 }
 
-// samplesIn makes a topic for each codec and samples for it.
+// samplesIn creates a topic and sample records for each codec.
 func (s *stage) samplesIn(codecs []string) (records []record, topics []string) {
 	for _, codec := range codecs {
 		topic := s.newTopic(codec, samplePartitions)
@@ -101,7 +102,7 @@ func (s *stage) fetchAll(n int, topics ...string) []record {
 	return s.poll(client, n)
 }
 
-// committed holds a group's committed offsets to be behind all of the records.
+// committed asserts that the group has committed past all of the records.
 func (s *stage) committed(group string, records []record) {
 	want := map[string]int64{}
 	for _, r := range records {
@@ -110,7 +111,7 @@ func (s *stage) committed(group string, records []record) {
 	s.equal("committed offsets of "+group, s.offsets(group), want)
 }
 
-// offsets are what a group has committed, by "topic/partition".
+// offsets returns a group's committed offsets, keyed by "topic/partition".
 func (s *stage) offsets(group string) map[string]int64 {
 	fetched, err := s.admin().FetchOffsets(s.ctx, group)
 	s.check(err, "the offsets of %s", group)
@@ -128,7 +129,7 @@ func readPython(s *stage, group string, n int, topics []string) []record {
 	return s.decodeLines(s.python("", "read", args...).stdout)
 }
 
-// writeJS is told base offsets only.
+// writeJS produces with kafkajs, which reports only base offsets.
 func writeJS(s *stage, records []record) []record {
 	f := s.found(s.js(encodeLines(records), "write"))
 	for codec, batch := range byCodec(records) {

@@ -113,11 +113,11 @@ func writeSaramaBatch(s *stage, codec string, records []record) []record {
 	config.Producer.Return.Successes = true
 	if codec != "none" {
 		config.Producer.Idempotent = true
-		config.Net.MaxOpenRequests = 1 // what sarama demands of an idempotent producer
+		config.Net.MaxOpenRequests = 1 // required by sarama for idempotence
 	}
 	producer, err := sarama.NewSyncProducer([]string{s.runner.kafka}, config)
 	s.check(err, "sarama's producer")
-	defer func() { _ = producer.Close() }() // all was acknowledged by then
+	defer func() { _ = producer.Close() }() // all records are already acknowledged
 	batch := make([]*sarama.ProducerMessage, len(records))
 	for i, r := range records {
 		m := &sarama.ProducerMessage{Topic: r.Topic, Partition: r.Partition, Timestamp: time.UnixMilli(r.Timestamp)}
@@ -141,11 +141,11 @@ func writeSaramaBatch(s *stage, codec string, records []record) []record {
 	return told
 }
 
-// saramaReader is a member of a group that collects records until it has enough.
+// saramaReader is a group member that collects the wanted number of records.
 type saramaReader struct {
 	want int
 
-	mu      sync.Mutex // guards records; the claims of several partitions run at once
+	mu      sync.Mutex // guards records; partition claims run concurrently
 	records []record
 	enough  func()
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// A grpcClient is one of RocketMQ's for gRPC. Its program, below programs/grpc, takes a story, an address, a topic and a group.
+// A grpcClient is a RocketMQ gRPC client. Its driver in programs/grpc takes a test case name, an address, a topic and a
+// group.
 type grpcClient struct {
 	name    string
 	command func(s *stage) []string
@@ -27,12 +28,13 @@ var grpcClients = []grpcClient{
 	{"rocketmq-grpc-node", func(s *stage) []string { return []string{"node", filepath.Join(s.runner.home.Node, "grpc.js")} }},
 }
 
-// A grpcStory is told by each of them, to us and to Apache RocketMQ's proxy, and everybody finds the same. GrpcClient.java says how it goes.
+// A grpcCase is a test case that each gRPC client runs against duolog and Apache RocketMQ's proxy, with identical
+// results. GrpcClient.java defines the steps.
 type grpcStory struct {
 	name  string
-	takes string   // the type of the topic's messages
-	group string   // the group's settings, as members of a JSON object
-	want  []string // findings in pairs of name and compact JSON
+	takes string   // message type of the topic
+	group string   // group settings, as members of a JSON object
+	want  []string // expected results, as pairs of name and compact JSON
 }
 
 var grpcStories = []grpcStory{
@@ -51,7 +53,7 @@ var grpcStories = []grpcStory{
 
 const twoQuickRetries = `"retryMaxTimes":2,"groupRetryPolicy":{"type":"EXPONENTIAL","exponentialRetryPolicy":{"initial":1000,"max":1000,"multiplier":2}}`
 
-// grpcMessages are ten as the programs show them.
+// grpcMessages returns ten messages in the drivers' output format.
 func grpcMessages() string {
 	var all []string
 	for i := range 10 {
@@ -95,15 +97,15 @@ func (s *stage) grpcStory(c grpcClient, story grpcStory) {
 	program.expect("dead letters", 1, s.deadLetters(group))
 }
 
-// remotingClient is for what a scenario arranges or looks up beside its story. It saves a JVM for mqadmin each time.
+// remotingClient returns a client for scenario setup and verification. It avoids starting a JVM for mqadmin.
 func (s *stage) remotingClient() *client.Client {
 	c, err := client.Dial(s.ctx, s.runner.nameServer)
 	s.check(err, "connect to the name server")
-	s.atEnd(func() { _ = c.Close() }) // nobody waits for an answer
+	s.atEnd(func() { _ = c.Close() }) // no requests are pending
 	return c
 }
 
-// rocketSetUp creates the scenario's topic and group on every broker. Takes and settings are as in a grpcStory.
+// rocketSetUp creates the scenario's topic and group on every broker. See grpcCase for messageType and settings.
 func (s *stage) rocketSetUp(takes, settings string) (topic, group string) {
 	const queues = 4
 	topic, group = s.rocketName("topic"), s.rocketName("group")
@@ -130,7 +132,7 @@ func (s *stage) rocketSetUp(takes, settings string) (topic, group string) {
 	return topic, group
 }
 
-// deadLetters returns a function that counts those of a group.
+// deadLetters returns a function that counts a group's dead letters.
 func (s *stage) deadLetters(group string) func() (any, error) {
 	c := s.remotingClient()
 	return func() (any, error) {

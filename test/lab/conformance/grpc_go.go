@@ -15,7 +15,7 @@ import (
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 )
 
-// grpcGo drives RocketMQ 5's Go client through the stories of GrpcClient.java.
+// grpcGo runs the test cases of GrpcClient.java with the RocketMQ 5 Go client.
 type grpcGo struct {
 	*stage
 	config *rmq.Config
@@ -23,7 +23,7 @@ type grpcGo struct {
 	found  findings
 }
 
-// grpcGoStories lack "recall": the client can't.
+// grpcGoCases omits "recall", which the client does not support.
 var grpcGoStories = map[string]func(*grpcGo){
 	"sends": (*grpcGo).sends, "returns": (*grpcGo).returns, "fifo": (*grpcGo).fifo, "delay": (*grpcGo).delay, "transactions": (*grpcGo).transactions,
 	"push": (*grpcGo).push,
@@ -35,16 +35,16 @@ var grpcGoStories = map[string]func(*grpcGo){
 
 const (
 	grpcTimeout    = 30 * time.Second
-	shortInvisible = 10 * time.Second // the shortest that the original takes
+	shortInvisible = 10 * time.Second // Apache RocketMQ's minimum
 	longInvisible  = time.Hour        // longer than any scenario
 )
 
-// grpcLog points the client's log, of which a process has one, to the scratch folder.
+// grpcLog redirects the client's process-wide log to the temporary directory.
 var grpcLog sync.Once
 
 func (s *stage) grpcGo(topic, group string) *grpcGo {
 	grpcLog.Do(func() {
-		s.check(os.Setenv("rocketmq.client.logRoot", s.runner.dir), "place the client's log")
+		s.check(os.Setenv("rocketmq.client.logRoot", s.runner.dir), "set the client log directory")
 		rmq.ResetLogger()
 	})
 	return &grpcGo{s, &rmq.Config{Endpoint: s.runner.grpc, ConsumerGroup: group, Credentials: &credentials.SessionCredentials{}}, topic, findings{}}
@@ -59,7 +59,7 @@ func (g *grpcGo) start(client interface {
 	g.check(err, "make a client")
 	client.SetRequestTimeout(grpcTimeout)
 	g.check(client.Start(), "start a client")
-	g.atEnd(func() { _ = client.GracefulStop() }) // all is judged by then
+	g.atEnd(func() { _ = client.GracefulStop() }) // all checks are done
 }
 
 func (g *grpcGo) producer(options ...rmq.ProducerOption) rmq.Producer {
@@ -75,7 +75,7 @@ func (g *grpcGo) consumer(wanted *rmq.FilterExpression) rmq.SimpleConsumer {
 	return c
 }
 
-// pushed starts a push consumer. The function that it returns waits for so many deliveries.
+// pushed starts a push consumer. The returned function waits for count deliveries.
 func (g *grpcGo) pushed(fails func(*rmq.MessageView) bool) func(count int) []*rmq.MessageView {
 	var mu sync.Mutex
 	var seen []*rmq.MessageView
@@ -109,7 +109,7 @@ func (g *grpcGo) send(p rmq.Producer, m *rmq.Message) {
 	g.check(err, "send %s", m.Body)
 }
 
-// receive waits for one message or more.
+// receive waits for at least one message.
 func (g *grpcGo) receive(c rmq.SimpleConsumer, invisible time.Duration) (got []*rmq.MessageView) {
 	for len(got) == 0 {
 		var err error
@@ -121,7 +121,7 @@ func (g *grpcGo) receive(c rmq.SimpleConsumer, invisible time.Duration) (got []*
 	return got
 }
 
-// take receives and acknowledges so many at least.
+// take receives and acknowledges at least count messages.
 func (g *grpcGo) take(c rmq.SimpleConsumer, count int) (all []*rmq.MessageView) {
 	for len(all) < count {
 		for _, m := range g.receive(c, longInvisible) {
@@ -132,7 +132,7 @@ func (g *grpcGo) take(c rmq.SimpleConsumer, count int) (all []*rmq.MessageView) 
 	return all
 }
 
-// tell notes a finding: a sorted list.
+// report records a sorted list as a named result.
 func (g *grpcGo) tell(name string, messages []*rmq.MessageView, show func(*rmq.MessageView) string) {
 	var all []string
 	for _, m := range messages {
@@ -181,7 +181,7 @@ func (g *grpcGo) returns() {
 	p, c := g.producer(), g.consumer(rmq.SUB_ALL)
 	g.send(p, g.message("needs longer"))
 	longer := g.receive(c, shortInvisible)[0]
-	g.check(c.ChangeInvisibleDuration(longer, longInvisible), "ask for more time")
+	g.check(c.ChangeInvisibleDuration(longer, longInvisible), "extend the invisible time")
 	g.send(p, g.message("lapses"))
 	began := time.Now()
 	g.receive(c, shortInvisible)
@@ -214,7 +214,7 @@ func (g *grpcGo) delay() {
 	m.SetDelayTimestamp(due)
 	g.send(p, m)
 	g.tell("delivered", g.take(c, 1), func(m *rmq.MessageView) string {
-		if early := time.Until(due); early > 1100*time.Millisecond { // the original rounds to seconds
+		if early := time.Until(due); early > 1100*time.Millisecond { // Apache RocketMQ rounds to seconds
 			return fmt.Sprint(early, " early")
 		}
 		return grpcBody(m) + " not early"
@@ -254,23 +254,23 @@ func (g *grpcGo) push() {
 	g.becomes("dead letters", 1, g.deadLetters(g.config.ConsumerGroup))
 }
 
-// grpcResend has an operator find a dead letter of a group of gRPC clients and send it again.
+// grpcResend lists a gRPC consumer group's dead letter with the CLI and resends it.
 func grpcResend(s *stage) {
 	topic, group := s.rocketSetUp("NORMAL", `"retryMaxTimes":0`)
 	g := s.grpcGo(topic, group)
 	c := g.consumer(rmq.SUB_ALL)
 	g.send(g.producer(), g.message("bad"))
 	first := g.receive(c, longInvisible)[0]
-	s.matches("who has it", s.duolog("group", "describe", group), `^HELD BY .*\n\S+@\S+ +`+topic+` +\d+ +1 +0 +1 `)
-	s.check(c.ChangeInvisibleDuration(first, 0), "give it back")
+	s.matches("lease holder", s.duolog("group", "describe", group), `^HELD BY .*\n\S+@\S+ +`+topic+` +\d+ +1 +0 +1 `)
+	s.check(c.ChangeInvisibleDuration(first, 0), "release the message")
 	count := s.deadLetters(group)
 	s.becomes("dead letters", 1, func() (any, error) {
-		got, _ := c.Receive(s.ctx, 1, longInvisible) // it finds that the message is spent, and says that there is none
+		got, _ := c.Receive(s.ctx, 1, longInvisible) // the broker dead-letters the exhausted message and returns none
 		s.equal("further deliveries", len(got), 0)
 		return count()
 	})
 	s.matches("the list of dead letters", s.duolog("dlq", "list"), `^`+group+` +1 `)
 	s.duolog("dlq", "resend", group)
-	s.equal("what was sent again", grpcAttempt(g.take(c, 1)[0]), "bad, attempt 1")
+	s.equal("resent message", grpcAttempt(g.take(c, 1)[0]), "bad, attempt 1")
 	s.lacks("the group", s.duolog("group", "describe", group), "HELD BY")
 }

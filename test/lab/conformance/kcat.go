@@ -22,7 +22,7 @@ func (s *stage) kcat(stdin string, args ...string) result {
 	return s.run(stdin, s.runner.home.Kcat, append([]string{"-b", s.runner.kafka, "-X", "client.id=conformance-kcat"}, args...)...)
 }
 
-// mustKcat is kcat that has to succeed.
+// mustKcat runs kcat and fails the scenario on a nonzero exit code.
 func (s *stage) mustKcat(stdin string, args ...string) string {
 	r := s.kcat(stdin, args...)
 	s.equal("kcat's exit code", r.code, 0)
@@ -47,7 +47,7 @@ func kcatMetadata(s *stage) {
 	s.equal("partitions in kcat's JSON", len(seen.Topics[0].Partitions), 3)
 }
 
-// kcatWrites has one set of headers for all records of a run, and no times of its own.
+// kcatWrites produces with kcat, which uses one set of headers per invocation and cannot set timestamps.
 func kcatWrites(s *stage) {
 	topic := s.newTopic("topic", 1)
 	for _, codec := range allCodecs {
@@ -68,7 +68,7 @@ func kcatWrites(s *stage) {
 	s.sameRecords("written by kcat", got, want)
 }
 
-// kcatReads reads samples in every codec, as JSON and by a format.
+// kcatReads consumes samples in every codec, as JSON and with a format string.
 func kcatReads(s *stage) {
 	records, topics := s.samplesIn(allCodecs)
 	writeFranz(s, records)
@@ -97,7 +97,7 @@ func byTopic(records []record, topic string) []record {
 	return list
 }
 
-// kcatLine is how kcat shows a record by the format of kcatReads.
+// kcatLine formats a record as kcat does with the format string of kcatReads.
 func kcatLine(r record) string {
 	key, size := "", -1
 	if r.Key != nil {
@@ -113,10 +113,10 @@ func kcatLine(r record) string {
 	return fmt.Sprintf("%d %d %s %d %d %s", r.Partition, r.Offset, key, size, r.Timestamp, strings.Join(headers, ","))
 }
 
-// kcatOffsets looks up and starts at ends, counts from the end, and times.
+// kcatOffsets queries and consumes from the log start and end, relative offsets and timestamps.
 func kcatOffsets(s *stage) {
 	topic := s.newTopic("topic", samplePartitions)
-	writeFranz(s, samples(topic, "none", sampleCount)) // partition 0 has times 0, 3, 6, … 39 after sampleTime
+	writeFranz(s, samples(topic, "none", sampleCount)) // partition 0 has timestamps 0, 3, 6, … 39 after sampleTime
 	for _, q := range []struct {
 		at   string
 		want int
@@ -144,7 +144,7 @@ func kcatGroup(s *stage) {
 	s.committed(group, records)
 }
 
-// kcatFailures are told with a code and a reason.
+// kcatFailures checks the exit code and error message of failed commands.
 func kcatFailures(s *stage) {
 	r := s.kcat("x\n", "-P", "-t", "bad name", "-X", "message.timeout.ms=60000")
 	s.equal("exit code after a bad name", r.code, 1)

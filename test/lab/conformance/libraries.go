@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// libraryScenarios are what confluent-kafka, kafkajs and the Java client do beside writing and reading.
+// libraryScenarios cover the features of confluent-kafka, kafkajs and the Java client beyond basic produce and consume.
 func libraryScenarios() []scenario {
 	return []scenario{
 		{"confluent-kafka/topics", pythonTopics},
@@ -24,7 +24,7 @@ func libraryScenarios() []scenario {
 	}
 }
 
-// asJSON is a compact JSON object of pairs of name and value, both plain words; names must be given in order.
+// asJSON builds a compact JSON object from name and value pairs that need no escaping. Names must be sorted.
 func asJSON(pairs ...string) string {
 	var members []string
 	for i := 0; i < len(pairs); i += 2 {
@@ -50,7 +50,7 @@ func pythonTopics(s *stage) {
 		"deleted again", asJSON(a, "UNKNOWN_TOPIC_OR_PART"))
 }
 
-// readGroup makes a topic whose records a group of the same name has read.
+// readGroup creates a topic and consumes it with a group of the same name.
 func (s *stage) readGroup() string {
 	topic := s.newTopic("t", samplePartitions)
 	records := samples(topic, "none", sampleCount)
@@ -88,7 +88,7 @@ func pythonRefused(s *stage) {
 	s.expect(s.found(s.python("", "refuse", topic)), "refused", `["MSG_SIZE_TOO_LARGE","_UNKNOWN_PARTITION"]`)
 }
 
-// pythonCooperative reads by librdkafka's cooperative protocol.
+// pythonCooperative consumes with librdkafka's cooperative rebalance protocol.
 func pythonCooperative(s *stage) {
 	topic := s.newTopic("t", samplePartitions)
 	want := samples(topic, "none", sampleCount)
@@ -119,7 +119,7 @@ func jsGroups(s *stage) {
 		"described", `[["Empty","consumer",0]]`,
 		"offsets", `[[0,"14"],[1,"14"],[2,"14"]]`,
 		"set", `[[0,"1"],[1,"14"],[2,"14"]]`,
-		"reset", `[[0,"-2"],[1,"-2"],[2,"-2"]]`, // which kafkajs takes for the beginning
+		"reset", `[[0,"-2"],[1,"-2"],[2,"-2"]]`, // -2 means the earliest offset to kafkajs
 		"by time", `[[0,"2"],[1,"1"],[2,"1"]]`,
 		"deleted", fmt.Sprintf(`[{"groupId":%q,"errorCode":0}]`, group),
 		"deleted again", `["GROUP_ID_NOT_FOUND"]`)
@@ -161,7 +161,7 @@ func javaRefused(s *stage) {
 	s.expect(s.found(s.java("", "refuse", topic)), "refused", `["RecordTooLargeException","TimeoutException","InvalidTopicException"]`)
 }
 
-// javaCooperative reads as a static member by the cooperative protocol.
+// javaCooperative consumes as a static member with the cooperative rebalance protocol.
 func javaCooperative(s *stage) {
 	topic := s.newTopic("t", samplePartitions)
 	want := samples(topic, "none", sampleCount)
@@ -172,7 +172,8 @@ func javaCooperative(s *stage) {
 	s.committed(group, want)
 }
 
-// pythonClientMetrics has librdkafka push its metrics (KIP-714), as it does by default, to a broker that wants none: it has nothing to say.
+// pythonClientMetrics checks that librdkafka, which enables client metrics (KIP-714) by default, logs nothing when the
+// broker subscribes to none.
 func pythonClientMetrics(s *stage) {
 	topic := s.newTopic("t", samplePartitions)
 	records := samples(topic, "none", sampleCount)
@@ -181,7 +182,7 @@ func pythonClientMetrics(s *stage) {
 	s.equal("librdkafka's log", written.stderr+read.stderr, "")
 }
 
-// javaClientMetrics does the same with the Java client, whose warnings are shown.
+// javaClientMetrics runs the same check with the Java client, with warnings enabled.
 func javaClientMetrics(s *stage) {
 	r := s.must("", "java", s.launcher(s.runner.programs.java, "Client", "client-metrics", s.runner.kafka, s.newTopic("t", 1))...)
 	s.equal("the client's output", r.all(), "=\tid\t\"ok\"\n")

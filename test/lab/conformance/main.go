@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// timeout is how long everything may take after the installs, and installTimeout how long those may.
+// installTimeout limits client installation, and timeout limits the rest of the run.
 const (
 	timeout        = 45 * time.Minute
 	installTimeout = 20 * time.Minute
@@ -28,20 +28,20 @@ type options struct {
 	verbose, signed                  bool
 }
 
-// Run judges a broker.
+// Run runs the conformance scenarios against a broker.
 func Run(ctx context.Context, args []string) error {
 	var o options
 	f := flag.NewFlagSet("conformance", flag.ExitOnError)
-	f.StringVar(&o.binary, "binary", "bin/duolog", "the node's binary")
-	f.StringVar(&o.cache, "cache", ".cache/conformance", "where the clients are installed")
-	f.StringVar(&o.kafka, "kafka", "", "judge the broker that is running at this address instead of a node of ours")
-	f.StringVar(&o.peer, "peer", "", "judge this original instead, which is started: kafka or rocketmq")
+	f.StringVar(&o.binary, "binary", "bin/duolog", "path to the duolog binary")
+	f.StringVar(&o.cache, "cache", ".cache/conformance", "directory in which the clients are installed")
+	f.StringVar(&o.kafka, "kafka", "", "test the running broker at this address instead of starting duolog")
+	f.StringVar(&o.peer, "peer", "", "start and test this Apache broker instead of duolog: kafka or rocketmq")
 	f.StringVar(&o.only, "only", "", "run only scenarios whose names start with one of these, separated by commas")
-	f.IntVar(&o.workers, "workers", 3, "scenarios at a time")
-	f.IntVar(&o.nodes, "nodes", 1, "how many nodes of ours are judged, as one cluster")
-	f.BoolVar(&o.signed, "signed", false, "RocketMQ's clients have to sign their requests, and play the scenarios about that")
-	f.BoolVar(&o.verbose, "v", false, "show what the nodes log")
-	_ = f.Parse(args) // ends the program if it fails
+	f.IntVar(&o.workers, "workers", 3, "number of scenarios to run in parallel")
+	f.IntVar(&o.nodes, "nodes", 1, "number of duolog nodes in the cluster")
+	f.BoolVar(&o.signed, "signed", false, "require signed RocketMQ requests and run the signature scenarios")
+	f.BoolVar(&o.verbose, "v", false, "print the node logs")
+	_ = f.Parse(args) // exits on error
 	return run(ctx, o)
 }
 
@@ -78,18 +78,18 @@ func run(ctx context.Context, o options) (err error) {
 	case o.peer == "rocketmq":
 		return judgeRocketMQ(ctx, r, o)
 	case o.peer != "":
-		return fmt.Errorf("-peer %s: kafka and rocketmq are known", o.peer)
+		return fmt.Errorf("invalid -peer %s: must be kafka or rocketmq", o.peer)
 	case o.kafka != "":
 		r.tag = "-" + strconv.FormatInt(time.Now().Unix(), 36)
 		return r.run(ctx, r.selected(o.only))
 	}
-	// So that the scenarios of transactions take seconds; package peers sets the same.
+	// Short timeouts keep the transaction scenarios fast. Package peers uses the same values.
 	return judgeNodes(ctx, r, o, func() []scenario { return r.selected(o.only) },
 		"--rocketmq-transaction-timeout-ms=3000", "--rocketmq-transaction-check-interval-ms=1000")
 }
 
-// judgeNodes plays against fresh nodes of ours, which get further arguments. Clients are told the address of the first one, and find the
-// others. The scenarios are chosen when it is known how to reach the nodes.
+// runOnNodes starts duolog nodes with the extra args and runs the scenarios. Clients bootstrap from the first node.
+// chosen is called once the node addresses are known.
 func judgeNodes(ctx context.Context, r *runner, o options, chosen func() []scenario, args ...string) error {
 	options := node.Options{Binary: o.binary, DataDir: r.dir + "/node", Args: args}
 	if o.verbose {
@@ -110,15 +110,15 @@ func judgeNodes(ctx context.Context, r *runner, o options, chosen func() []scena
 	if err := r.run(ctx, chosen()); err != nil {
 		for i, n := range nodes {
 			n.Kill()
-			err = fmt.Errorf("%w\nthe end of the log of node %d:\n%s", err, i+1, n.Log())
+			err = fmt.Errorf("%w\nlog tail of node %d:\n%s", err, i+1, n.Log())
 		}
 		return err
 	}
 	return node.StopAll(nodes)
 }
 
-// judged are the nodes to start, with secured listeners if there is security. A single one is started as most people begin, without settings
-// of a cluster.
+// nodeOptions returns the options of the nodes to start, with secured listeners if secured is not nil. A single node
+// starts without cluster settings, as in a typical first installation.
 func judged(options node.Options, count int, secured *security) (members []node.Options, err error) {
 	if count > 1 {
 		controllers, err := node.FreeAddresses(count)
@@ -143,7 +143,7 @@ func judged(options node.Options, count int, secured *security) (members []node.
 	return members, nil
 }
 
-// judgePeer plays against Apache Kafka, which gets further settings.
+// runOnKafka runs the scenarios against Apache Kafka, started with the extra settings.
 func judgePeer(ctx context.Context, r *runner, chosen func() []scenario, settings ...string) error {
 	kafka, err := peers.StartKafka(ctx, r.home, r.dir, 0, settings...)
 	if err != nil {
@@ -154,7 +154,7 @@ func judgePeer(ctx context.Context, r *runner, chosen func() []scenario, setting
 	return errors.Join(r.run(ctx, chosen()), kafka.Stop())
 }
 
-// judgeRocketMQ plays against Apache RocketMQ what RocketMQ's clients can play.
+// runOnRocketMQ runs the RocketMQ client scenarios against Apache RocketMQ.
 func judgeRocketMQ(ctx context.Context, r *runner, o options) error {
 	home, err := clients.Install(ctx, clients.Servers, o.cache, os.Stdout)
 	if err != nil {
@@ -174,8 +174,8 @@ func judgeRocketMQ(ctx context.Context, r *runner, o options) error {
 	return errors.Join(r.run(ctx, r.selected(o.only)), proxy.Stop(), rocketmq.Stop())
 }
 
-// selected are the scenarios whose names start with one of the prefixes (all, if there is no prefix), as far as the broker
-// listens for them.
+// selected returns the scenarios that match one of the prefixes (all if there is none) and for which the broker has a
+// listener.
 func (r *runner) selected(prefixes string) []scenario {
 	var all []scenario
 	if r.kafka != "" {
@@ -196,7 +196,7 @@ func (r *runner) selected(prefixes string) []scenario {
 	return startingWith(all, prefixes)
 }
 
-// startingWith are the scenarios whose names start with one of the prefixes.
+// startingWith returns the scenarios whose names start with one of the prefixes.
 func startingWith(all []scenario, prefixes string) []scenario {
 	return slices.DeleteFunc(all, func(s scenario) bool {
 		return !slices.ContainsFunc(strings.Split(prefixes, ","), func(prefix string) bool { return strings.HasPrefix(s.name, prefix) })

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// mirrorProperties are MirrorMaker 2 between a broker that is judged and another one. It notes each record's place on the other side,
-// so that a group's place is exact there, and it looks for changes each second.
+// mirrorProperties configure MirrorMaker 2 between the broker under test and a second broker. It syncs the offset of
+// every record, so translated group offsets are exact, and it checks for changes every second.
 const mirrorProperties = `clusters=here,there
 here.bootstrap.servers=%s
 there.bootstrap.servers=%s
@@ -35,10 +35,11 @@ emit.checkpoints.interval.seconds=1
 plugin.discovery=service_load
 `
 
-// mirrorCount is how many records each side has.
+// mirrorCount is the number of records on each side.
 const mirrorCount = 300
 
-// mirrorBothWays mirrors a topic of each of two brokers to the other by one MirrorMaker, and a group that has read it goes on there.
+// mirrorBothWays mirrors one topic in each direction with one MirrorMaker and checks that consumer group offsets are
+// translated.
 func mirrorBothWays(s *stage) {
 	sides := []struct{ name, broker string }{{"here", s.runner.kafka}, {"there", s.runner.other}}
 	for _, side := range sides {
@@ -83,7 +84,7 @@ func mirrorBothWays(s *stage) {
 	}
 }
 
-// followAt reads a topic of a broker from its beginning. Each call of what it returns has all records that have come until then.
+// followAt consumes a topic on broker from the beginning. The returned function returns all records received so far.
 func (s *stage) followAt(broker, topic string, opts ...kgo.Opt) func() []*kgo.Record {
 	client := s.franz(append([]kgo.Opt{kgo.SeedBrokers(broker), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(time.Second)}, opts...)...)

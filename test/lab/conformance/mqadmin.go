@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// mqadminScenarios run RocketMQ's command-line tool, each verb in a JVM of its own; some need the broker's address for Kafka's clients.
+// mqadminScenarios run mqadmin, with one JVM per command. Some scenarios need the broker's Kafka listener.
 func mqadminScenarios(kafka bool) []scenario {
 	list := []scenario{
 		{"mqadmin/topics", mqadminTopics},
@@ -21,18 +21,18 @@ func mqadminScenarios(kafka bool) []scenario {
 	return list
 }
 
-// starved is what the tool says when its JVM got so little of a busy machine that five seconds, which nobody can change, were over before it had a
-// connection or had looked up its brokers. Nothing was changed then, so the verb can be run again.
+// starved matches mqadmin's output when its fixed five-second timeout expires on a busy machine before it has connected
+// or looked up the brokers. Nothing has changed at that point, so the command can be retried.
 var starved = regexp.MustCompile(`RemotingTimeoutException: (invokeSync call the addr|(?s:.*)MQClientAPIImpl\.(getBrokerClusterInfo|getTopicRouteInfoFromNameServer))`)
 
-// mqadmin runs a verb that has to succeed. The tool ends with 0 whatever happens; what goes wrong it prints.
+// mqadmin runs a command that must succeed. The tool always exits with 0, so errors are detected in its output.
 func (s *stage) mqadmin(args ...string) string {
 	r := s.tryMqadmin(args...)
 	s.lacks("mqadmin "+args[0], r.all(), "Exception", "usage: mqadmin")
 	return r.stdout
 }
 
-// tryMqadmin is mqadmin for what may fail.
+// tryMqadmin runs an mqadmin command that may fail.
 func (s *stage) tryMqadmin(args ...string) result {
 	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Duser.home=" + s.dir, "-Drocketmq.client.logRoot=" + s.dir,
 		"-Drocketmq.namesrv.addr=" + s.runner.nameServer, "-Drocketmq.home.dir=" + s.runner.dir, "-cp", s.runner.home.RocketMQTools + "/*", "org.apache.rocketmq.tools.command.MQAdminStartup"}
@@ -46,7 +46,7 @@ func (s *stage) tryMqadmin(args ...string) result {
 	return r
 }
 
-// cluster is the name of the cluster that is judged.
+// cluster returns the name of the cluster under test.
 func (r *runner) cluster() string {
 	if r.original {
 		return "DefaultCluster"
@@ -60,7 +60,7 @@ func mqadminTopics(s *stage) {
 	s.holds("the topics", s.mqadmin("topicList"), topic)
 	s.holds("its route", s.mqadmin("topicRoute", "-t", topic), `"readQueueNums":3`, `"perm":6`)
 	s.holds("its permission", s.mqadmin("updateTopicPerm", "-t", topic, "-p", "4", "-c", s.runner.cluster()), "from 6 to 4")
-	s.holds("its end", s.mqadmin("deleteTopic", "-t", topic, "-c", s.runner.cluster()), "success")
+	s.holds("deletion", s.mqadmin("deleteTopic", "-t", topic, "-c", s.runner.cluster()), "success")
 	s.lacks("the topics without it", s.mqadmin("topicList"), topic+"\n")
 }
 
@@ -88,13 +88,13 @@ func mqadminBrokers(s *stage) {
 	brokers := s.mqadmin("clusterList")
 	address := regexp.MustCompile(`\d+\.\d+\.\d+\.\d+:\d+`).FindString(brokers)
 	s.holds("the brokers", brokers, s.runner.cluster(), address)
-	s.holds("how one does", s.mqadmin("brokerStatus", "-b", address), "putTps", "commitLogDiskRatio", "msgPutTotalTodayNow")
+	s.holds("broker status", s.mqadmin("brokerStatus", "-b", address), "putTps", "commitLogDiskRatio", "msgPutTotalTodayNow")
 	s.holds("its settings", s.mqadmin("getBrokerConfig", "-b", address), "brokerClusterName", "messageDelayLevel")
 	s.holds("its followers", s.mqadmin("haStatus", "-b", address), "#MasterCommitLogMaxOffset")
-	s.holds("a round of retention", s.mqadmin("cleanExpiredCQ", "-c", s.runner.cluster()), "success")
+	s.holds("retention pass", s.mqadmin("cleanExpiredCQ", "-c", s.runner.cluster()), "success")
 }
 
-// mqadminGroups makes a group, has it consume half of what there is, and looks at it.
+// mqadminGroups creates a group, consumes part of a topic with it, and inspects the group.
 func mqadminGroups(s *stage) {
 	topic, group := s.rocketName("topic"), s.rocketName("group")
 	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "1", "-w", "1")
@@ -115,10 +115,10 @@ func mqadminGroups(s *stage) {
 	s.matches("its progress", s.mqadmin("consumerProgress", "-g", group), `\s0\s+\d+\s+\d+\s`, `^Consume Diff Total: 3$`)
 	s.mqadmin("resetOffsetByTime", "-g", group, "-t", topic, "-s", "0")
 	s.matches("its progress after a reset", s.mqadmin("consumerProgress", "-g", group), `\s0\s+\d+\s+0\s`, `^Consume Diff Total: 10$`)
-	s.holds("its end", s.mqadmin("deleteSubGroup", "-c", s.runner.cluster(), "-g", group), "success")
+	s.holds("deletion", s.mqadmin("deleteSubGroup", "-c", s.runner.cluster(), "-g", group), "success")
 }
 
-// mqadminKafkaGroups looks at a group that only a Kafka client has ever been in.
+// mqadminKafkaGroups inspects a group that only Kafka clients have used.
 func mqadminKafkaGroups(s *stage) {
 	topic, group := s.newTopic("topic", samplePartitions), s.rocketName("group")
 	writeFranz(s, samples(topic, "none", sampleCount))

@@ -1,7 +1,8 @@
 package conformance
 
-// Brokers with a secured listener have permissions on. Whatever no rule is about is open to everybody, so the other scenarios notice nothing, and
-// nodes of Apache Kafka's, which are anonymous, may do everything.
+// Brokers with a secured listener have authorization enabled. Resources without ACLs are open to all, so other
+// scenarios are unaffected. The anonymous user is a super user because Apache Kafka's brokers connect to each other
+// anonymously.
 var permissionSettings = []string{
 	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true", "super.users=User:ANONYMOUS",
 }
@@ -10,20 +11,20 @@ func permissionScenarios() []scenario {
 	return []scenario{{"kcat/permissions", kcatPermissions}, {"java/permissions", javaPermissions}, {"tools/acls", aclTool}, {"tools/quotas", quotasTool}}
 }
 
-// acls changes or shows rules by Kafka's tool.
+// acls changes or lists ACLs with kafka-acls.
 func (s *stage) acls(args ...string) string { return s.mustTool("AclCommand", args...) }
 
-// closed makes a topic that only somebody else may use.
+// closed creates a topic that only another principal may access.
 func (s *stage) closed(name string) string {
 	topic := s.newTopic(name, 1)
 	s.acls("--add", "--allow-principal", "User:somebody", "--operation", "Read", "--topic", topic)
 	return topic
 }
 
-// alice is the client whose certificate the runner has.
+// alice is the principal of the runner's client certificate.
 const alice = "User:CN=alice"
 
-// kcatPermissions writes to a topic that others have rules about, before and after the writer has one, too.
+// kcatPermissions produces to a topic protected by ACLs, before and after the producer is granted access.
 func kcatPermissions(s *stage) {
 	topic, secured := s.closed("topic"), s.runner.secured
 	write := func(value string) result {
@@ -32,15 +33,15 @@ func kcatPermissions(s *stage) {
 	}
 	r := write("refused")
 	s.equal("kcat's exit code without a permission", r.code, 1)
-	s.holds("a missing permission", r.stderr, "Topic authorization failed")
+	s.holds("authorization error", r.stderr, "Topic authorization failed")
 	s.acls("--add", "--allow-principal", alice, "--producer", "--topic", topic)
 	s.equal("kcat's exit code with a permission", write("allowed").code, 0)
 	s.acls("--add", "--deny-principal", alice, "--operation", "Write", "--topic", topic)
 	s.equal("kcat's exit code with both", write("denied").code, 1)
-	s.equal("what was written", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "allowed\n")
+	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "allowed\n")
 }
 
-// javaPermissions does so by Java's client, and reads as a member of a group.
+// javaPermissions runs the same check with the Java client, and also consumes as a group member.
 func javaPermissions(s *stage) {
 	topic, group, secured := s.closed("topic"), s.own("group"), s.runner.secured
 	config := s.file("client.properties", javaPatience+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
@@ -59,14 +60,14 @@ func javaPermissions(s *stage) {
 	s.acls("--add", "--allow-principal", alice, "--operation", "Read", "--topic", topic)
 	s.holds("joining without a permission", read().all(), "GroupAuthorizationException")
 	s.acls("--add", "--allow-principal", alice, "--operation", "Read", "--group", s.own("gr"), "--resource-pattern-type", "prefixed")
-	s.equal("what the console consumer reads", read().stdout, "allowed\n")
+	s.equal("console consumer output", read().stdout, "allowed\n")
 }
 
-// aclTool adds, lists and removes rules.
+// aclTool adds, lists and removes ACLs.
 func aclTool(s *stage) {
 	topic := s.own("topic")
 	out := s.acls("--add", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read", "--operation", "DescribeConfigs", "--topic", topic)
-	s.holds("a new rule", out, "(principal=User:alice, host=10.0.0.1, operation=READ, permissionType=ALLOW)")
+	s.holds("added ACL", out, "(principal=User:alice, host=10.0.0.1, operation=READ, permissionType=ALLOW)")
 	s.acls("--add", "--deny-principal", "User:bob", "--operation", "All", "--topic", s.own("to"), "--resource-pattern-type", "prefixed")
 	out = s.acls("--list", "--topic", topic, "--resource-pattern-type", "match")
 	for _, rule := range []string{
@@ -74,12 +75,12 @@ func aclTool(s *stage) {
 		"(principal=User:alice, host=10.0.0.1, operation=DESCRIBE_CONFIGS, permissionType=ALLOW)",
 		"(principal=User:bob, host=*, operation=ALL, permissionType=DENY)",
 	} {
-		s.holds("the rules", out, rule)
+		s.holds("ACL list", out, rule)
 	}
 	s.acls("--remove", "--force", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read", "--topic", topic)
 	out = s.acls("--list", "--topic", topic)
-	s.holds("what is left", out, "operation=DESCRIBE_CONFIGS")
-	s.lacks("what is left", out, "operation=READ")
+	s.holds("remaining entries", out, "operation=DESCRIBE_CONFIGS")
+	s.lacks("remaining entries", out, "operation=READ")
 	s.acls("--remove", "--force", "--topic", topic, "--resource-pattern-type", "match")
 	s.lacks("nothing", s.acls("--list", "--topic", topic, "--resource-pattern-type", "match"), "principal=User")
 }

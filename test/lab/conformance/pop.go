@@ -18,26 +18,27 @@ func (s *stage) setPop(topic, group string) {
 	set.Body = remoting.EncodeBody(remoting.RequestMode{Group: group, Topic: topic, Mode: remoting.ModePop})
 	brokers, err := c.Brokers(s.ctx)
 	s.check(err, "list the brokers")
-	_, err = c.AskBroker(s.ctx, brokers[0], set) // the original has one broker, and ours tell each other
+	_, err = c.AskBroker(s.ctx, brokers[0], set) // Apache RocketMQ has one broker here; duolog applies the mode cluster-wide
 	s.check(err, "switch %s to POP", group)
 }
 
-// popKinds has Java's client pop delayed and transactional messages, and one that it keeps for too long.
+// popKinds pops delayed and transactional messages with the Java client, and one message whose invisible time expires.
 func popKinds(s *stage) {
-	topic, group := s.rocketSetUp("NORMAL", "") // brokers take any kind from clients of the remoting protocol
+	topic, group := s.rocketSetUp("NORMAL", "") // brokers accept any message type from remoting clients
 	s.setPop(topic, group)
 	s.expect(s.found(s.rocket(rocketClients[1], "pop-kinds", topic)), "messages", `["asked, committed","committed","lapses","later"]`, "early", "false")
 }
 
-// popWorker starts a Java consumer that pops until the scenario ends. The function that it returns waits until it has got these messages.
+// popWorker starts a Java POP consumer that runs until the scenario ends. The returned function waits until it has
+// received the given messages.
 func (s *stage) popWorker(topic string) (awaitGot func(want ...string)) {
 	worker := s.launch("pop", exec.Command("java", s.rocketArguments(rocketClients[1], "pop-worker", topic)...))
 	return func(want ...string) {
-		worker.expect("what the consumer has popped", compact(want), worker.finding("got"))
+		worker.expect("popped messages", compact(want), worker.finding("got"))
 	}
 }
 
-// finding looks at the latest finding of a name, among the lines that are complete.
+// finding returns a function that reads the latest named result from the complete lines of the log.
 func (c *companion) finding(name string) func() (any, error) {
 	return func() (any, error) {
 		said, err := os.ReadFile(c.log)
@@ -45,7 +46,8 @@ func (c *companion) finding(name string) func() (any, error) {
 	}
 }
 
-// popDeadLetter has a popped message fail, and sends its dead letter again. Apache's broker makes none for Java's remoting client.
+// popDeadLetter fails a popped message and resends its dead letter. Apache RocketMQ creates no dead letter for the Java
+// remoting client.
 func popDeadLetter(s *stage) {
 	topic, group := s.rocketSetUp("NORMAL", `"retryMaxTimes":0`)
 	s.setPop(topic, group)
@@ -57,8 +59,9 @@ func popDeadLetter(s *stage) {
 	s.becomes("the group has acknowledged it", true, func() (any, error) { return !strings.Contains(s.duolog("group", "describe", group), "WAITING"), nil })
 }
 
-// rocketSharesWithKafka has one group of a gRPC consumer, a member of a share group and a consumer that pops: what one gives back comes to the next,
-// and all count. Java's consumer fetches ahead and would get back what it gives, so it comes last.
+// rocketSharesWithKafka puts a gRPC consumer, a share consumer and a POP consumer in one group. A message released by
+// one is delivered to the next, and the delivery count is shared. The Java consumer runs last because it prefetches and
+// would receive its own released message.
 func rocketSharesWithKafka(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.rocketName("group")
 	s.valuesOf(topic, "for all")
@@ -66,14 +69,14 @@ func rocketSharesWithKafka(s *stage) {
 	c := g.consumer(rmq.SUB_ALL)
 	got := g.receive(c, longInvisible)
 	s.valuesOf(topic, "plain")
-	s.equal("what the gRPC consumer acknowledges", grpcBody(g.take(c, 1)[0]), "plain")
-	s.check(c.ChangeInvisibleDuration(got[0], 0), "give back")
+	s.equal("message acknowledged by the gRPC consumer", grpcBody(g.take(c, 1)[0]), "plain")
+	s.check(c.ChangeInvisibleDuration(got[0], 0), "release the message")
 
 	s.leaves(group, topic, 2)
 	s.matches("committed offset, end and lag", s.duolog("group", "describe", group), `^`+topic+` +0 +0 +2 +2 `)
 
 	member := s.shareSession(group, topic)
-	s.equal("what a member of the share group got", member.fetch(), "0-0, delivery 2")
+	s.equal("records acquired by the share consumer", member.fetch(), "0-0, delivery 2")
 	member.acknowledge(0, kgo.AckRelease)
 	s.setPop(topic, group)
 	s.popWorker(topic)("for all, 2 times before")

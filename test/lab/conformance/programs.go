@@ -18,19 +18,19 @@ import (
 //go:embed programs
 var sources embed.FS
 
-// programs are where those in other languages lie, ready to run.
+// programs holds the paths of the driver programs in other languages.
 type programs struct {
-	python, js string // files
+	python, js string // script files
 	java       string // a class path
-	rocket     string // a folder of classes
-	grpc       string // the same
+	rocket     string // class directory
+	grpc       string // class directory
 
-	rocketSpring string // a folder of classes
+	rocketSpring string // class directory
 
-	spring, flink string // folders of classes; only for the ecosystem's scenarios
+	spring, flink string // class directories; ecosystem scenarios only
 }
 
-// preparePrograms writes them beside the clients that they use and compiles what must be compiled.
+// preparePrograms writes the drivers next to their client libraries and compiles them if needed.
 func preparePrograms(ctx context.Context, home *clients.Home) (*programs, error) {
 	dir := filepath.Join(home.Dir, "programs")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -38,7 +38,7 @@ func preparePrograms(ctx context.Context, home *clients.Home) (*programs, error)
 	}
 	p := &programs{
 		python: filepath.Join(dir, "client.py"),
-		js:     filepath.Join(home.Node, "client.js"), // Node looks for modules from the file's own folder up
+		js:     filepath.Join(home.Node, "client.js"), // Node resolves modules from the script's directory upward
 		java:   filepath.Join(dir, "classes") + ":" + home.Kafka + "/*",
 	}
 	p.rocket = filepath.Join(dir, "rocket")
@@ -60,11 +60,11 @@ func preparePrograms(ctx context.Context, home *clients.Home) (*programs, error)
 	if err := compileJava(ctx, "programs/rocketmq-spring", p.rocketSpring, home.RocketMQSpring); err != nil {
 		return nil, err
 	}
-	// What compiles against the older line runs with the newer one, as users' programs do.
+	// Compile against the older major version and run with both, as user applications do.
 	return p, compileJava(ctx, "programs/rocketmq", p.rocket, home.RocketMQ4)
 }
 
-// place writes a source, and tells whether it has changed since it was last written.
+// writeSource writes an embedded source file and reports whether its content changed.
 func place(name, path string) (changed bool, err error) {
 	source, err := sources.ReadFile("programs/" + name)
 	if err != nil {
@@ -76,7 +76,7 @@ func place(name, path string) (changed bool, err error) {
 	return true, os.WriteFile(path, source, 0o644)
 }
 
-// compileJava compiles the sources of a folder against the jars of another, unless that was done before.
+// compileJava compiles the sources in folder against jars, unless the classes are up to date.
 func compileJava(ctx context.Context, folder, classes, jars string) error {
 	list, err := sources.ReadDir(folder)
 	if err != nil {
@@ -102,33 +102,33 @@ func compileJava(ctx context.Context, folder, classes, jars string) error {
 		return nil
 	}
 	if out, err := exec.CommandContext(ctx, "javac", args...).CombinedOutput(); err != nil {
-		return errors.Join(fmt.Errorf("javac: %w: %s", err, out), os.RemoveAll(classes)) // or the next run would take old classes for new
+		return errors.Join(fmt.Errorf("javac: %w: %s", err, out), os.RemoveAll(classes)) // or the next run would use stale classes
 	}
 	return nil
 }
 
-// python runs the program for confluent-kafka.
+// python runs the confluent-kafka driver.
 func (s *stage) python(stdin, verb string, args ...string) result {
 	return s.must(stdin, s.runner.home.Python, append([]string{s.runner.programs.python, verb, s.runner.kafka}, args...)...)
 }
 
-// js runs the program for kafkajs.
+// js runs the kafkajs driver.
 func (s *stage) js(stdin, verb string, args ...string) result {
 	return s.must(stdin, "node", append([]string{s.runner.programs.js, verb, s.runner.kafka}, args...)...)
 }
 
-// java runs the program for the Java client.
+// java runs the Java client driver.
 func (s *stage) java(stdin, verb string, args ...string) result {
 	return s.must(stdin, "java", append(s.jvm("Client"), append([]string{verb, s.runner.kafka}, args...)...)...)
 }
 
-// jvm are the arguments with which java starts a class: quickly rather than with a view to a long life, and quietly.
+// jvm returns the java arguments that run class, tuned for fast startup and minimal logging.
 func (s *stage) jvm(class string) []string {
 	return []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8",
 		"-Dlog4j2.level=ERROR", "-cp", s.runner.programs.java, class}
 }
 
-// findings are what a program found out, as JSON by name: its lines "=", name and value, separated by tabs.
+// findings are a driver's results, as JSON by name. A driver prints each as a tab-separated line: "=", name, value.
 type findings map[string]string
 
 func (s *stage) found(r result) findings {
@@ -140,13 +140,13 @@ func (s *stage) found(r result) findings {
 		}
 		name, value, _ := strings.Cut(rest, "\t")
 		var compact bytes.Buffer
-		s.check(json.Compact(&compact, []byte(value)), "a finding of a program: %s", line)
+		s.check(json.Compact(&compact, []byte(value)), "parse driver result: %s", line)
 		f[name] = compact.String()
 	}
 	return f
 }
 
-// expect compares findings with what is wanted, in pairs of name and compact JSON.
+// expect compares findings with the expected pairs of name and compact JSON.
 func (s *stage) expect(f findings, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		s.equal(pairs[i], f[pairs[i]], pairs[i+1])

@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// quixCount counts the records of each key with Quix Streams. The second run has an empty disk: its state comes from the changelog.
+// quixCount counts records per key with Quix Streams. The second run has no local state and restores it from the
+// changelog.
 func quixCount(s *stage) {
 	topic, group := s.newTopic("words", 1), s.own("group")
 	for run, step := range []struct {

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// record is what all clients are given to write and must give back. In JSON it is one line of the programs' input and
-// output.
+// record is a test record that clients produce and consume. Drivers read and write it as one JSON line.
 type record struct {
 	Topic     string      `json:"topic"`
 	Partition int32       `json:"partition"`
@@ -17,25 +16,25 @@ type record struct {
 	Value     *string     `json:"value"`
 	Headers   [][]*string `json:"headers"` // name and value
 	Timestamp int64       `json:"timestamp"`
-	Codec     string      `json:"codec,omitempty"` // what to write it with; not compared
+	Codec     string      `json:"codec,omitempty"` // codec to produce with; not compared
 }
 
 func (r record) String() string {
 	line, err := json.Marshal(r)
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // strings and numbers always marshal
 	}
 	return string(line)
 }
 
-// sampleTime is when the samples begin, in ms.
+// sampleTime is the timestamp of the first sample, in ms.
 const sampleTime = 1_760_000_000_000
 
-// samplePartitions is what a topic for samples has.
+// samplePartitions is the partition count of a sample topic.
 const samplePartitions = 3
 
-// samples are n records for a topic: in turn for its partitions, with and without keys, values and headers, in more than
-// one script, some long.
+// samples returns n records spread round-robin over a topic's partitions. They vary in size, include non-ASCII text,
+// and come with and without keys, values and headers.
 func samples(topic, codec string, n int) []record {
 	records := make([]record, n)
 	counts := [samplePartitions]int64{}
@@ -69,7 +68,7 @@ func text(format string, args ...any) *string {
 	return &t
 }
 
-// encodeLines writes records as a program reads them.
+// encodeLines encodes records as driver input.
 func encodeLines(records []record) string {
 	var b strings.Builder
 	for _, r := range records {
@@ -79,7 +78,7 @@ func encodeLines(records []record) string {
 	return b.String()
 }
 
-// byCodec splits records by what they are to be written with.
+// byCodec groups records by codec.
 func byCodec(records []record) map[string][]record {
 	split := map[string][]record{}
 	for _, r := range records {
@@ -88,7 +87,7 @@ func byCodec(records []record) map[string][]record {
 	return split
 }
 
-// decodeLines reads what a program wrote; lines that are not JSON objects are its chatter.
+// decodeLines decodes driver output, ignoring lines that are not JSON objects.
 func (s *stage) decodeLines(text string) []record {
 	var records []record
 	for line := range strings.Lines(text) {
@@ -96,13 +95,13 @@ func (s *stage) decodeLines(text string) []record {
 			continue
 		}
 		var r record
-		s.check(json.Unmarshal([]byte(line), &r), "a record of a program: %s", line)
+		s.check(json.Unmarshal([]byte(line), &r), "parse driver record: %s", line)
 		records = append(records, r)
 	}
 	return records
 }
 
-// sameRecords compares what was read with what was written; partitions may come in any order, but each in its own.
+// sameRecords compares consumed and produced records. Order matters only within a partition.
 func (s *stage) sameRecords(what string, got, want []record) {
 	if len(got) != len(want) {
 		s.fatal("%s: expected %d records, got %d", what, len(want), len(got))

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A rocketClient is a client of RocketMQ's that can tell stories.
+// A rocketClient is a RocketMQ remoting client that runs test cases.
 type rocketClient struct {
 	name string
-	jars func(s *stage) string // of Java's client; nil: it is rocketmq-client-go
+	jars func(s *stage) string // jars of the Java client; nil for rocketmq-client-go
 }
 
 var rocketClients = []rocketClient{
@@ -23,7 +23,8 @@ var rocketClients = []rocketClient{
 	{"rocketmq-go", nil},
 }
 
-// rocketScenarios let all of them talk to a name server, and to Kafka's clients through it if it listens for them.
+// rocketScenarios run every RocketMQ client against the name server. If the broker has a Kafka listener, they include
+// cross-protocol scenarios.
 func rocketScenarios(kafka bool) []scenario {
 	list := []scenario{{"rocketmq-spring/listeners", rocketSpring}}
 	if kafka {
@@ -59,28 +60,28 @@ func rocketScenarios(kafka bool) []scenario {
 	return list
 }
 
-// rocket runs the program for RocketMQ's Java client, with a topic and a group.
+// rocket runs the RocketMQ Java driver with a topic and a group.
 func (s *stage) rocket(c rocketClient, verb, topic string, more ...string) result {
 	return s.rocketBy(c, nil, verb, topic, more...)
 }
 
-// rocketBy is rocket with properties of its JVM.
+// rocketBy is like rocket, with JVM system properties.
 func (s *stage) rocketBy(c rocketClient, properties []string, verb, topic string, more ...string) result {
 	return s.must("", "java", slices.Concat(properties, s.rocketArguments(c, verb, topic), more)...)
 }
 
-// rocketArguments are those with which java runs the program.
+// rocketArguments returns the java arguments that run the driver.
 func (s *stage) rocketArguments(c rocketClient, verb, topic string) []string {
 	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
-		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", verb == "push"), // either kind; the newer line knows both
+		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", verb == "push"), // covers both heartbeat versions; the 5.x client supports both
 		"-cp", s.runner.programs.rocket + ":" + c.jars(s) + "/*", "RocketClient"}
 	return append(jvm, verb, s.runner.nameServer, topic, s.rocketName("group"))
 }
 
-// rocketCount is how many messages a scenario sends.
+// rocketCount is the number of messages that a scenario sends.
 const rocketCount = 40
 
-// rocketMessage is the i-th message as the program shows it.
+// rocketMessage returns the i-th message in the driver's output format.
 func rocketMessage(topic string, i int) string {
 	tag := "even"
 	if i%2 == 1 {
@@ -95,12 +96,12 @@ func rocketMessage(topic string, i int) string {
 		Times  int    `json:"times"`
 	}{topic, fmt.Sprint("key-", i), tag, fmt.Sprintf("Wert-%d 世界", i), fmt.Sprint("grün-", i), 0})
 	if err != nil {
-		panic(err) // strings
+		panic(err) // strings always marshal
 	}
 	return string(line)
 }
 
-// rocketSend lets the client make the topic by its first message.
+// rocketSend sends messages. The first one creates the topic automatically.
 func (s *stage) rocketSend(c rocketClient, topic string) {
 	if c.jars == nil {
 		g := s.rocketGo(topic)
@@ -115,7 +116,7 @@ func (s *stage) rocketSend(c rocketClient, topic string) {
 		"states", `["SEND_OK"]`, "batch", `"SEND_OK"`, "ids of the batch", fmt.Sprint(rocketCount/2))
 }
 
-// sameMessages compares the lines that a program showed with the messages of the given numbers, in any order.
+// sameMessages compares a driver's output with the messages of the given numbers, in any order.
 func (s *stage) sameMessages(r result, topic string, numbers ...int) {
 	var want, got []string
 	for _, i := range numbers {
@@ -147,10 +148,10 @@ func (s *stage) rocketRoundTrip(c rocketClient, verb string, tags ...string) {
 	s.sameMessages(r, topic, allNumbers()...)
 }
 
-// rocketName is a name as RocketMQ takes it, without dots.
+// rocketName returns a scenario-specific name that is valid in RocketMQ, which allows no dots.
 func (s *stage) rocketName(name string) string { return strings.ReplaceAll(s.own(name), ".", "_") }
 
-// rocketTag consumes one tag of two.
+// rocketTag subscribes to one of two tags.
 func (s *stage) rocketTag(c rocketClient) {
 	topic := s.rocketName("topic")
 	s.rocketSend(c, topic)
@@ -158,7 +159,7 @@ func (s *stage) rocketTag(c rocketClient) {
 	s.sameMessages(r, topic, slices.DeleteFunc(allNumbers(), func(i int) bool { return i%2 == 0 })...)
 }
 
-// rocketToKafka sends what a Kafka client reads, and consumes by push what a Kafka client wrote.
+// rocketToKafka sends messages to a Kafka consumer, and receives a Kafka producer's records with a push consumer.
 func (s *stage) rocketToKafka(c rocketClient) {
 	topic := s.rocketName("topic")
 	s.rocketSend(c, topic)
@@ -179,11 +180,11 @@ func (s *stage) rocketToKafka(c rocketClient) {
 		s.check(client.ProduceSync(s.ctx, record).FirstErr(), "franz-go writes")
 	}
 	if c.jars == nil {
-		s.equal("messages of Kafka's", s.rocketGo(topic).coloured(), rocketCount)
+		s.equal("records produced by Kafka", s.rocketGo(topic).coloured(), rocketCount)
 		return
 	}
 	r := s.rocket(c, "push", topic, fmt.Sprint(rocketCount), "*")
 	for i := range rocketCount {
-		s.holds("a message of Kafka's", r.stdout, fmt.Sprintf(`"tag":"%s","body":"Wert-%d 世界","colour":"grün-%d","times":0`, []string{"even", "odd"}[i%2], i, i))
+		s.holds("record produced by Kafka", r.stdout, fmt.Sprintf(`"tag":"%s","body":"Wert-%d 世界","colour":"grün-%d","times":0`, []string{"even", "odd"}[i%2], i, i))
 	}
 }

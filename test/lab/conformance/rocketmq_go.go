@@ -16,14 +16,15 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 )
 
-// A rocketGo tells a story with rocketmq-client-go; its stories are those of programs/rocketmq and find the same.
+// A rocketGo runs a test case with rocketmq-client-go. The cases and their results match those in programs/rocketmq.
 type rocketGo struct {
 	*stage
 	topic, group string
 	found        findings
 }
 
-// rocketGoStories are those that the client can tell: it has no queries of messages and no recall, and its single pulls always wait.
+// rocketGoCases are the cases that the client supports. It has no message queries and no recall, and its single pulls
+// always block.
 var rocketGoStories = map[string]func(g *rocketGo){
 	"sends":        (*rocketGo).sends,
 	"request":      (*rocketGo).request,
@@ -42,7 +43,7 @@ func (s *stage) rocketGo(topic string) *rocketGo {
 	return &rocketGo{stage: s, topic: topic, group: s.rocketName("group"), found: findings{}}
 }
 
-// coloured consumes what rocketToKafka wrote by Kafka's client, and counts what is as it should be.
+// coloured consumes the records that rocketToKafka produced with a Kafka client and counts the correct ones.
 func (g *rocketGo) coloured() int {
 	var b inbox
 	g.consumer(g.group, g.topic, b.take)
@@ -58,10 +59,10 @@ func (g *rocketGo) coloured() int {
 	return len(right)
 }
 
-// tell notes a finding.
+// report records a named result.
 func (g *rocketGo) tell(name string, value any) {
 	line, err := json.Marshal(value)
-	g.check(err, "a finding")
+	g.check(err, "encode a result")
 	g.found[name] = string(line)
 }
 
@@ -69,7 +70,7 @@ func (g *rocketGo) nameServers() primitive.NamesrvAddr {
 	return primitive.NamesrvAddr{g.runner.nameServer}
 }
 
-// producer starts a producer of a group of its own.
+// producer starts a producer in its own group.
 func (g *rocketGo) producer(name string, options ...producer.Option) rocketmq.Producer {
 	name = g.group + "-" + name
 	options = append([]producer.Option{producer.WithNameServer(g.nameServers()), producer.WithGroupName(name),
@@ -77,18 +78,18 @@ func (g *rocketGo) producer(name string, options ...producer.Option) rocketmq.Pr
 	p, err := rocketmq.NewProducer(options...)
 	g.check(err, "a producer")
 	g.check(p.Start(), "start a producer")
-	g.atEnd(func() { _ = p.Shutdown() }) // the story is over
+	g.atEnd(func() { _ = p.Shutdown() }) // the test case is over
 	return p
 }
 
-// send sends a message and returns its state.
+// send sends messages and returns the send status.
 func (g *rocketGo) send(p rocketmq.Producer, messages ...*primitive.Message) string {
 	r, err := p.SendSync(g.ctx, messages...)
 	g.check(err, "send %v", messages)
 	return status(r)
 }
 
-// status is spelled as Java's clients spell it.
+// status returns the send status as the Java client names it.
 func status(r *primitive.SendResult) string {
 	if r.Status == primitive.SendOK {
 		return "SEND_OK"
@@ -102,7 +103,7 @@ func (g *rocketGo) message(body string) *primitive.Message {
 
 type listener = func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error)
 
-// consumer starts a push consumer that begins at the beginning.
+// consumer starts a push consumer at the first offset.
 func (g *rocketGo) consumer(group, topic string, l listener, options ...consumer.Option) rocketmq.PushConsumer {
 	options = append([]consumer.Option{
 		consumer.WithNameServer(g.nameServers()), consumer.WithGroupName(group),
@@ -116,18 +117,18 @@ func (g *rocketGo) consumer(group, topic string, l listener, options ...consumer
 	return c
 }
 
-// exists waits until producers and consumers find a topic.
+// exists waits until the topic's route is available to producers and consumers.
 func (g *rocketGo) exists(topic string) {
 	a, err := admin.NewAdmin(admin.WithResolver(primitive.NewPassthroughResolver(g.nameServers())))
 	g.check(err, "an admin client")
-	defer func() { _ = a.Close() }() // it was only asked
+	defer func() { _ = a.Close() }() // read-only client
 	g.until("there is a topic "+topic, func() bool {
 		queues, err := a.FetchPublishMessageQueues(g.ctx, topic)
 		return err == nil && len(queues) > 0
 	})
 }
 
-// inbox has what consumers got.
+// inbox collects consumed messages.
 type inbox struct {
 	mu       sync.Mutex
 	messages []*primitive.MessageExt
@@ -139,7 +140,7 @@ func (b *inbox) add(messages ...*primitive.MessageExt) {
 	b.messages = append(b.messages, messages...)
 }
 
-// take is a listener that is content with everything.
+// take is a listener that accepts every message.
 func (b *inbox) take(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 	b.add(messages...)
 	return consumer.ConsumeSuccess, nil
@@ -152,11 +153,11 @@ func (b *inbox) all() []*primitive.MessageExt {
 }
 
 func (g *rocketGo) await(b *inbox, count int) []*primitive.MessageExt {
-	g.until(fmt.Sprint(count, " messages have come"), func() bool { return len(b.all()) >= count })
+	g.until(fmt.Sprint(count, " messages have arrived"), func() bool { return len(b.all()) >= count })
 	return b.all()
 }
 
-// count counts messages by what is asked of each.
+// count counts messages by the key that by returns.
 func (b *inbox) count(by func(m *primitive.MessageExt) string) map[string]int {
 	counts := map[string]int{}
 	for _, m := range b.all() {

@@ -15,12 +15,12 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 )
 
-// broadcast has two members of a broadcasting group.
+// broadcast runs two members of a broadcasting group.
 func (g *rocketGo) broadcast() {
 	p := g.producer("producers")
 	g.send(p, g.message("0"))
 	boxes := make([]inbox, 2)
-	group := fmt.Sprint(g.group, time.Now().Unix()) // the client keeps its progress in the home folder, which outlives brokers
+	group := fmt.Sprint(g.group, time.Now().Unix()) // unique name: the client stores offsets in the home directory, across runs
 	g.atEnd(func() { _ = os.RemoveAll(filepath.Join(os.Getenv("HOME"), ".rocketmq_client_go", group)) })
 	for i := range boxes {
 		g.consumer(group, g.topic, boxes[i].take, consumer.WithConsumerModel(consumer.BroadCasting), consumer.WithInstance(fmt.Sprint(g.group, i)))
@@ -34,7 +34,8 @@ func (g *rocketGo) broadcast() {
 	}
 }
 
-// progress sees where a group begins that is new to a young topic, whatever it prefers, and where it goes on.
+// progress checks where a new group starts on a recently created topic, for each ConsumeFromWhere value, and where an
+// existing group resumes.
 func (g *rocketGo) progress() {
 	p := g.producer("producers")
 	for range 3 {
@@ -48,7 +49,7 @@ func (g *rocketGo) progress() {
 		c := g.consumer(g.group+"-"+name, g.topic, b.take, consumer.WithConsumeFromWhere(where))
 		g.await(&b, 3)
 		begun[name] = b.count(body)
-		g.until("the consumer is through", func() bool { return c.GetOffsetDiffMap()[g.topic] == 0 })
+		g.until("the consumer has caught up", func() bool { return c.GetOffsetDiffMap()[g.topic] == 0 })
 		g.check(c.Shutdown(), "stop the consumer, which commits")
 	}
 	g.tell("new groups", begun)
@@ -61,7 +62,7 @@ func (g *rocketGo) progress() {
 	g.tell("a known group", b.count(body))
 }
 
-// retry has one message that fails once and another that always does; it ends as a dead letter.
+// retry sends one message that fails once and one that always fails and becomes a dead letter.
 func (g *rocketGo) retry() {
 	g.makeKnown()
 	p := g.producer("producers")
@@ -70,7 +71,7 @@ func (g *rocketGo) retry() {
 	g.fails()
 }
 
-// fails consumes "good at last" and "bad", whoever has written them.
+// fails consumes the messages "good at last" and "bad", from any producer.
 func (g *rocketGo) fails() {
 	var good, failed inbox
 	var strange words
@@ -99,8 +100,8 @@ func (g *rocketGo) fails() {
 	g.tell("dead letters", g.deadLetters(1))
 }
 
-// makeKnown lets the group be there once before: its clients ask for the route of its topic for retries when they start, and
-// then every 30 s only.
+// makeKnown registers the group in advance, because clients query the retry topic's route only at startup and then
+// every 30 s.
 func (g *rocketGo) makeKnown() {
 	other := g.group + "-before"
 	g.send(g.producer("before"), primitive.NewMessage(other, []byte("first")))
@@ -119,7 +120,7 @@ func (g *rocketGo) deadLetters(count int) map[string]int {
 	})
 }
 
-// orderly has one member; one message holds its queue up for a while, another one until it is a dead letter.
+// orderly runs one orderly consumer. One message blocks its queue temporarily, and another until it is dead-lettered.
 func (g *rocketGo) orderly() {
 	p := g.producer("producers", producer.WithQueueSelector(producer.NewRoundRobinQueueSelector()))
 	for i := range 40 {
@@ -150,7 +151,7 @@ func (g *rocketGo) orderly() {
 			return consumer.SuspendCurrentQueueAMoment, nil
 		}
 		return consumer.ConsumeSuccess, nil
-	}, consumer.WithConsumerOrder(true), consumer.WithMaxReconsumeTimes(2), // one more than it is told, unlike Java's
+	}, consumer.WithConsumerOrder(true), consumer.WithMaxReconsumeTimes(2), // retries once more than configured, unlike the Java client
 		consumer.WithSuspendCurrentQueueTimeMillis(50*time.Millisecond))
 	g.tell("dead letters", g.deadLetters(1))
 	g.await(&b, 38+3+4)
@@ -158,10 +159,10 @@ func (g *rocketGo) orderly() {
 	g.tell("out of order", disorder)
 }
 
-// delay says in each way when messages are due.
+// delay sends delayed messages using each way of specifying the delivery time.
 func (g *rocketGo) delay() {
 	p := g.producer("producers")
-	g.send(p, g.message("at once")) // makes the topic
+	g.send(p, g.message("at once")) // creates the topic
 	var b inbox
 	var mu sync.Mutex
 	came := map[string]time.Time{}
@@ -193,7 +194,7 @@ func (g *rocketGo) delay() {
 	far := g.message("too late")
 	far.WithProperty("TIMER_DELAY_SEC", "4320000")
 	if _, err := p.SendSync(g.ctx, far); err != nil {
-		g.tell("fifty days", 13) // the client keeps the code to itself
+		g.tell("fifty days", 13) // the client does not expose the code
 	} else {
 		g.tell("fifty days", "taken")
 	}

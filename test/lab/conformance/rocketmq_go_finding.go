@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// tags has a push consumer and a pull consumer that want some tags of three.
+// tags runs a push consumer and a pull consumer that subscribe to a subset of three tags.
 func (g *rocketGo) tags() {
 	p := g.producer("producers")
 	for i := range 30 {
@@ -42,7 +42,7 @@ func (g *rocketGo) tags() {
 	g.check(pull.Start(), "start it")
 	g.atEnd(func() { _ = pull.Shutdown() })
 	for len(polled.all()) < 20 && g.ctx.Err() == nil {
-		if request, err := pull.Poll(g.ctx, time.Second); err == nil { // else there was nothing yet
+		if request, err := pull.Poll(g.ctx, time.Second); err == nil { // an error means no messages yet
 			polled.add(request.GetMsgList()...)
 			pull.ACK(g.ctx, request, consumer.ConsumeSuccess)
 		}
@@ -50,7 +50,7 @@ func (g *rocketGo) tags() {
 	g.tell("polled", polled.count(byTag))
 }
 
-// trace has clients note what happens to a message, and looks for that as tools do, which this client is not.
+// trace enables message tracing and queries the trace with raw requests, because this client has no trace query.
 func (g *rocketGo) trace() {
 	cfg := &primitive.TraceConfig{Access: primitive.Local, Resolver: primitive.NewPassthroughResolver(g.nameServers())}
 	r, err := g.producer("producers", producer.WithTrace(cfg)).SendSync(g.ctx, g.message("traced"))
@@ -60,10 +60,10 @@ func (g *rocketGo) trace() {
 	g.await(&b, 1)
 	tools := g.tools(g.runner.nameServer)
 	var steps words
-	g.until("the trace is whole", func() bool {
+	g.until("the trace is complete", func() bool {
 		found, err := tools.Find(g.ctx, "RMQ_SYS_TRACE_TOPIC", client.Query{Key: r.MsgID, Max: 32})
 		if err != nil {
-			return false // there is no such topic yet
+			return false // the topic does not exist yet
 		}
 		for _, m := range found {
 			for note := range strings.SplitSeq(string(m.Body), "\x02") {
@@ -82,7 +82,7 @@ func (g *rocketGo) trace() {
 	g.tell("steps", steps.sorted())
 }
 
-// reset has an operator send a group back to the beginning while it consumes.
+// reset resets a group to the first offset while it is consuming.
 func (g *rocketGo) reset() {
 	p := g.producer("producers")
 	for i := range 8 {
@@ -100,7 +100,7 @@ func (g *rocketGo) reset() {
 	g.tell("messages", b.count(body))
 }
 
-// tools is what an operator asks with.
+// tools returns a client for admin requests.
 func (g *rocketGo) tools(address string) *client.Client {
 	c, err := client.Dial(g.ctx, address)
 	g.check(err, "dial %s", address)
@@ -108,7 +108,7 @@ func (g *rocketGo) tools(address string) *client.Client {
 	return c
 }
 
-// brokers are the addresses of those that have the topic.
+// brokers returns the addresses of the brokers that host the topic.
 func (g *rocketGo) brokers() []string {
 	answer, err := g.tools(g.runner.nameServer).Ask(g.ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", g.topic).
 		BoolField("acceptStandardJsonOnly", true))

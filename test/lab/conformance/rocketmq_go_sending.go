@@ -15,7 +15,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 )
 
-// A set of words that several goroutines add to.
+// words is a set of strings that is safe for concurrent use.
 type words struct {
 	mu  sync.Mutex
 	has map[string]bool
@@ -41,7 +41,7 @@ func (w *words) sorted() []string {
 	return list
 }
 
-// sends sends in every way, and sees that all of it comes.
+// sends uses every send mode and checks that all messages arrive.
 func (g *rocketGo) sends() {
 	p := g.producer("producers", producer.WithQueueSelector(producer.NewHashQueueSelector()))
 	var states words
@@ -76,7 +76,7 @@ func (g *rocketGo) sends() {
 		states.add(g.send(p, of(fmt.Sprint("account ", i%4), i).WithShardingKey(fmt.Sprint("account ", i%4))))
 	}
 	long := strings.Repeat("compressed by the client ", 5000)
-	for _, name := range []string{"ZLIB", "LZ4", "ZSTD"} { // this client knows the first only
+	for _, name := range []string{"ZLIB", "LZ4", "ZSTD"} { // this client supports only ZLIB
 		m := primitive.NewMessage(g.topic, []byte(long+name))
 		m.WithProperty("kind", "long")
 		states.add(g.send(p, m))
@@ -96,7 +96,7 @@ func (g *rocketGo) sends() {
 	}))
 }
 
-// inOrder says whether each account's messages lie in one queue, in the order in which they were sent.
+// inOrder reports whether each account's messages are in one queue, in send order.
 func inOrder(messages []*primitive.MessageExt) bool {
 	accounts := map[string][]*primitive.MessageExt{}
 	for _, m := range messages {
@@ -118,10 +118,10 @@ func inOrder(messages []*primitive.MessageExt) bool {
 	return len(accounts) == 4
 }
 
-// request asks what a consumer answers, and what nobody answers.
+// request sends one request that gets a reply and one that times out.
 func (g *rocketGo) request() {
 	asking, answering := g.producer("asking"), g.producer("answering")
-	g.send(asking, g.message("first")) // makes the topic
+	g.send(asking, g.message("first")) // creates the topic
 	g.consumer(g.group, g.topic, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 		for _, m := range messages {
 			if !strings.HasPrefix(body(m), "What") {
@@ -129,14 +129,14 @@ func (g *rocketGo) request() {
 			}
 			if answer, err := consumer.CreateReplyMessage(m, nil); err == nil {
 				answer.Body = []byte("answer to " + body(m))
-				_, _ = answering.SendSync(ctx, answer) // whoever asked asks again
+				_, _ = answering.SendSync(ctx, answer) // the requester retries
 			}
 		}
 		return consumer.ConsumeSuccess, nil
 	})
 	var answer *primitive.Message
-	// The client tells brokers of itself a second after its start. Until then no answer finds it.
-	g.until("a request is answered", func() (answered bool) {
+	// The client sends its first heartbeat one second after startup. Replies cannot reach it before then.
+	g.until("a request gets a reply", func() (answered bool) {
 		var err error
 		answer, err = asking.Request(g.ctx, 2*time.Second, g.message("What time is it?"))
 		return err == nil
@@ -144,13 +144,13 @@ func (g *rocketGo) request() {
 	g.tell("answer", string(answer.Body))
 	_, err := asking.Request(g.ctx, time.Second, g.message("Is anybody there?"))
 	if err != nil && strings.Contains(err.Error(), "timeout") {
-		g.tell("silence", 10006) // as Java's clients call it
+		g.tell("silence", 10006) // the Java client's request timeout code
 	} else {
 		g.tell("silence", fmt.Sprint(err))
 	}
 }
 
-// deciding is the listener of a producer of transactions.
+// transactionListener is the listener of a transactional producer.
 type deciding struct {
 	topic string
 	asked words
@@ -174,7 +174,7 @@ func (d *deciding) CheckLocalTransaction(m *primitive.MessageExt) primitive.Loca
 	return primitive.RollbackMessageState
 }
 
-// transactions are decided at once, or the producer is asked about them.
+// transactions covers transactions that are resolved immediately and those resolved by a transaction check.
 func (g *rocketGo) transactions() {
 	d, name := &deciding{topic: g.topic}, g.group+"-deciding"
 	p, err := rocketmq.NewTransactionProducer(d, producer.WithNameServer(g.nameServers()), producer.WithGroupName(name),
@@ -195,7 +195,7 @@ func (g *rocketGo) transactions() {
 	var b inbox
 	g.consumer(g.group, g.topic, b.take)
 	g.await(&b, 2)
-	g.until("the producer was asked", func() bool { return len(d.asked.sorted()) >= 2 })
+	g.until("the producer has received transaction checks", func() bool { return len(d.asked.sorted()) >= 2 })
 	g.tell("asked", d.asked.sorted())
 	g.send(g.producer("plain"), g.message("plain"))
 	g.await(&b, 3)

@@ -13,22 +13,22 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// newRocketTopics makes topics with one queue on each broker.
+// newRocketTopics creates topics with one queue on each broker.
 func (s *stage) newRocketTopics(topics ...string) {
 	c, err := client.Dial(s.ctx, s.runner.nameServer)
 	s.check(err, "connect to the name server")
-	defer func() { _ = c.Close() }() // all was answered
+	defer func() { _ = c.Close() }() // no requests are pending
 	for _, topic := range topics {
 		s.check(c.CreateTopic(s.ctx, topic, 1), "create %s", topic)
 	}
 }
 
-// rocketNamespaces has two namespaces use the same names for a topic and a group. Each gets its own message, after a retry, and Kafka's clients
-// find the topics by names with a dot.
+// rocketNamespaces uses the same topic and group names in two namespaces. Each receives its own message after a retry,
+// and Kafka clients see the topics under dotted names.
 func (s *stage) rocketNamespaces(c rocketClient) {
 	g, namespaces := s.rocketGo(s.rocketName("topic")), []string{"east", "west"}
 	for _, namespace := range namespaces {
-		s.newRocketTopics(namespace+"%"+g.topic, "%RETRY%"+namespace+"%"+g.group) // or clients find them half a minute later
+		s.newRocketTopics(namespace+"%"+g.topic, "%RETRY%"+namespace+"%"+g.group) // otherwise clients discover them only after 30 s
 	}
 	if c.jars == nil {
 		g.namespaces(namespaces)
@@ -38,7 +38,7 @@ func (s *stage) rocketNamespaces(c rocketClient) {
 	for _, namespace := range namespaces {
 		s.expect(g.found, namespace, `["`+namespace+`"]`)
 		if s.runner.kafka != "" {
-			s.equal("what Kafka's client reads", *s.fetchAll(1, namespace+"."+g.topic)[0].Value, namespace)
+			s.equal("records consumed by the Kafka client", *s.fetchAll(1, namespace+"."+g.topic)[0].Value, namespace)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (g *rocketGo) namespaces(namespaces []string) {
 	}
 }
 
-// rocketDottedNames lets RocketMQ's client write and read a topic of Kafka's whose name it can't spell.
+// rocketDottedNames uses a RocketMQ client on a Kafka topic whose name is invalid in RocketMQ.
 func rocketDottedNames(s *stage) {
 	dotted := s.newTopic("orders.v1", 1)
 	g := s.rocketGo(s.own("orders_v1"))
@@ -70,7 +70,7 @@ func rocketDottedNames(s *stage) {
 	g.send(g.producer("producers"), g.message("by RocketMQ"))
 	var b inbox
 	g.consumer(g.group, g.topic, b.take)
-	g.until("both have come", func() bool { return len(b.count(body)) >= 2 })
-	s.equal("what RocketMQ's client reads", slices.Sorted(maps.Keys(b.count(body))), []string{"by Kafka", "by RocketMQ"})
-	s.equal("what Kafka's client reads", *s.fetchAll(2, dotted)[1].Value, "by RocketMQ")
+	g.until("both messages have arrived", func() bool { return len(b.count(body)) >= 2 })
+	s.equal("messages consumed by the RocketMQ client", slices.Sorted(maps.Keys(b.count(body))), []string{"by Kafka", "by RocketMQ"})
+	s.equal("records consumed by the Kafka client", *s.fetchAll(2, dotted)[1].Value, "by RocketMQ")
 }

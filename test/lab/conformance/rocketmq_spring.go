@@ -4,7 +4,7 @@ package conformance
 // the application's own requests.
 func rocketSpring(s *stage) {
 	orders, questions := s.rocketName("orders"), s.rocketName("questions")
-	s.newRocketTopics(orders, questions) // a listener finds a topic that is younger than itself only after half a minute
+	s.newRocketTopics(orders, questions) // a listener takes 30 s to discover a topic created after it starts
 	r := s.must("", "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Duser.home="+s.dir, "-Dcom.rocketmq.remoting.client.connect.timeout=60000",
 		"-cp", s.runner.programs.rocketSpring+":"+s.runner.home.RocketMQSpring+"/*", "Shop", "--logging.level.root=WARN", "--spring.main.banner-mode=off",
 		"--rocketmq.name-server="+s.runner.nameServer, "--rocketmq.producer.group="+s.rocketName("producers"), "--orders="+orders, "--questions="+questions)

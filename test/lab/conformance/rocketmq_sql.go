@@ -10,12 +10,12 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 )
 
-// sqlMessages are messages by their properties.
+// sqlMessages lists the properties of each test message.
 var sqlMessages = []string{"", "n=5 region=eu", "n=5.5 region=us", "n=abc", "n=-3 m=5", "n=5 m=5", "n=99999999999", "n=true m=false"}
 
-// sqlVerdicts are expressions, and which of the messages they find.
+// sqlCases lists expressions and the indexes of the messages that they match.
 var sqlVerdicts = []struct{ expression, found string }{
-	{"n = 5 AND region IS NULL", "[5]"}, // the one of those who subscribe
+	{"n = 5 AND region IS NULL", "[5]"}, // the expression that subscribing consumers use
 	{"n = 5", "[1,5]"},
 	{"n = '5'", "[1,5]"},
 	{"n <> 5", "[4]"},
@@ -46,8 +46,8 @@ var sqlVerdicts = []struct{ expression, found string }{
 	{"a /* none has it */ IS NULL AND n = 5L", "[1,5]"},
 }
 
-// rocketSQL lets consumers of each kind choose messages by their properties. Of Go's client only the push consumer can: the others name the
-// expression as one of tags.
+// rocketSQL filters by SQL92 expression with each kind of consumer. In the Go client only the push consumer supports
+// this; the others send the expression with type TAG.
 func (s *stage) rocketSQL(c rocketClient) {
 	topic, first := s.rocketName("topic"), sqlVerdicts[0].expression
 	if c.jars == nil {
@@ -69,7 +69,7 @@ func (s *stage) rocketSQL(c rocketClient) {
 		g.check(push.Start(), "start it")
 		g.atEnd(func() { _ = push.Shutdown() })
 		g.await(&b, 2)
-		g.until("the consumer is through", func() bool { return push.GetOffsetDiffMap()[topic] == 0 })
+		g.until("the consumer has caught up", func() bool { return push.GetOffsetDiffMap()[topic] == 0 })
 		s.equal("messages", compact(b.count(func(m *primitive.MessageExt) string { return body(m) })), `{"message 5":1,"message 8":1}`)
 		return
 	}

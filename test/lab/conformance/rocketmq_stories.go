@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A rocketStory is told by each client that can tell it, to us and to Apache RocketMQ, and everybody finds the same. The
-// programs know how it goes: programs/rocketmq and rocketmq_go_*.go.
+// A rocketCase is a test case that each client that supports it runs against duolog and Apache RocketMQ, with identical
+// results. The steps are in programs/rocketmq and rocketmq_go_*.go.
 type rocketStory struct {
 	name string
-	want []string // findings in pairs of name and compact JSON
+	want []string // expected results, as pairs of name and compact JSON
 }
 
 var rocketStories = []rocketStory{
@@ -66,7 +66,8 @@ var rocketStories = []rocketStory{
 	{name: "trace", want: []string{"steps", `["Pub, well","SubAfter, well","SubBefore, well"]`}},
 }
 
-// ways are the properties that tell consumers what a message has been through: those that differ each time without their values.
+// deliveryProperties are the system properties that consumers see after delays and retries. Values that vary between
+// runs are omitted.
 var ways = map[string]string{
 	"at once, 0 times before":   "KEYS=at-once MSG_REGION=DefaultRegion TRACE_ON=true WAIT=true",
 	"bad level, 0 times before": "DELAY=1 KEYS=bad-level MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC TRACE_ON=true WAIT=true",
@@ -81,12 +82,12 @@ var ways = map[string]string{
 func compact(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // strings
+		panic(err) // strings always marshal
 	}
 	return string(b)
 }
 
-// retried is what comes of a message that fails once and of one that always does, with two retries.
+// retried is the expected result, with two retries, for one message that fails once and one that always fails.
 var retried = []string{
 	"failures", `{"bad, 0 times before":1,"bad, 1 times before":1,"bad, 2 times before":1,"good at last, 0 times before":1}`,
 	"successes", `{"good at last, 1 times before":1}`,
@@ -94,20 +95,20 @@ var retried = []string{
 	"dead letters", `{"bad of the topic: true":1}`,
 }
 
-// tells says whether a client can tell a story.
+// supports reports whether the client can run a test case.
 func (c rocketClient) tells(story string) bool {
 	if c.jars == nil {
 		return rocketGoStories[story] != nil
 	}
-	return story != "tags" && (story != "recall" || c.name == "rocketmq-java-5") // rocketTag is Java's
+	return story != "tags" && (story != "recall" || c.name == "rocketmq-java-5") // rocketTag covers tags for Java
 }
 
-// earliness is how much too early a delayed message may come: Apache RocketMQ rounds to seconds.
+// earliness returns how early a delayed message may arrive. Apache RocketMQ rounds to seconds.
 func (r *runner) earliness() time.Duration {
 	if r.original {
 		return time.Second
 	}
-	return time.Millisecond // the times themselves are rounded
+	return time.Millisecond // timestamps are rounded to milliseconds
 }
 
 func (s *stage) rocketStory(c rocketClient, story rocketStory) {
@@ -122,7 +123,7 @@ func (s *stage) rocketStory(c rocketClient, story rocketStory) {
 	s.expect(f, story.want...)
 }
 
-// rocketPop has mqadmin set a group so that its consumers pop.
+// rocketPop switches a group to POP mode with mqadmin and consumes with it.
 func rocketPop(s *stage) {
 	topic, group := s.rocketSetUp("NORMAL", "")
 	s.holds("the mode", s.mqadmin("setConsumeMode", "-c", s.runner.cluster(), "-t", topic, "-g", group, "-m", "POP"), "consume mode[POP]")
@@ -132,7 +133,8 @@ func rocketPop(s *stage) {
 		"pulled", "0", "under another topic", "0")
 }
 
-// rocketRetriesKafka lets a RocketMQ consumer fail with what a Kafka client wrote; a Kafka client finds the dead letter.
+// rocketRetriesKafka fails a Kafka-produced record in a RocketMQ consumer and reads the dead letter with a Kafka
+// client.
 func (s *stage) rocketRetriesKafka(c rocketClient) {
 	topic := s.newTopic("by-kafka", 1)
 	writer := s.franz(kgo.DefaultProduceTopic(topic))
@@ -149,7 +151,8 @@ func (s *stage) rocketRetriesKafka(c rocketClient) {
 	s.equal("the dead letter", *dead[0].Value, "bad")
 }
 
-// rocketGroupByKafkaTools lets RocketMQ's consumer read what a Kafka client wrote; Kafka's tool shows how far it is.
+// rocketGroupByKafkaTools consumes Kafka-produced records with a RocketMQ consumer and checks its offsets with
+// kafka-consumer-groups.
 func rocketGroupByKafkaTools(s *stage) {
 	topic := s.newTopic("topic", samplePartitions)
 	writeFranz(s, samples(topic, "none", sampleCount))
@@ -157,9 +160,9 @@ func rocketGroupByKafkaTools(s *stage) {
 	var b inbox
 	c := g.consumer(g.group, topic, b.take)
 	g.await(&b, sampleCount)
-	g.until("the consumer is through", func() bool { return c.GetOffsetDiffMap()[topic] == 0 })
+	g.until("the consumer has caught up", func() bool { return c.GetOffsetDiffMap()[topic] == 0 })
 	s.check(c.Shutdown(), "stop the consumer, which commits")
-	s.until("its commits have arrived", func() bool { // there may be others, for the group's retry topic
+	s.until("its commits have arrived", func() bool { // the group may also commit offsets for its retry topic
 		committed := s.offsets(g.group)
 		for p := range samplePartitions {
 			if committed[fmt.Sprintf("%s/%d", topic, p)] != 14 {

@@ -13,45 +13,45 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// A scenario is one story that a client and a broker play. Its name is "client/what".
+// A scenario is one test of a client against a broker. Its name is "client/feature".
 type scenario struct {
 	name string
 	play func(s *stage)
 }
 
-// limit is how long one scenario may take. It ends what hangs; most take a few seconds, on a busy machine a multiple of that: some start a
-// tool of Kafka's twenty times.
+// limit is the timeout of one scenario, to stop hangs. Most take a few seconds, but much longer on a busy machine: some
+// start a Kafka tool twenty times.
 const limit = 15 * time.Minute
 
-// runner plays scenarios against one broker.
+// runner runs scenarios against one broker.
 type runner struct {
 	home     *clients.Home
 	programs *programs
-	dir      string // scratch
-	kafka    string // where the broker is, or the first one
-	nodes    int    // of its cluster; each topic has that many replicas
-	tag      string // in names of topics and groups; for a broker that others use too
+	dir      string // temporary directory
+	kafka    string // Kafka address of the first broker
+	nodes    int    // cluster size, also the replication factor
+	tag      string // added to topic and group names, for a shared broker
 	workers  int
 
 	secured *security // nil: the broker has no secured listener
 
-	binary string // of the nodes that are judged; "": they are none of ours
+	binary string // duolog binary under test; "" for other brokers
 
-	nameServer string // RocketMQ's name server of the same broker; "": there is none
-	grpc       string // where it serves RocketMQ's gRPC clients
-	original   bool   // that is Apache RocketMQ
+	nameServer string // RocketMQ name server address; "" if none
+	grpc       string // RocketMQ gRPC address
+	original   bool   // the broker is Apache RocketMQ
 
-	other string // an Apache Kafka beside the broker; only for the ecosystem's scenarios
+	other string // address of a second broker, Apache Kafka; ecosystem scenarios only
 
-	mu     sync.Mutex // guards failed and the order of lines
+	mu     sync.Mutex // guards failed and serializes output
 	failed []string
 	passed int
 }
 
-// run plays them all, a few at a time, and tells of each as it ends.
+// run runs the scenarios in parallel and prints each result as it finishes.
 func (r *runner) run(ctx context.Context, chosen []scenario) error {
 	if len(chosen) == 0 {
-		return errors.New("no scenario has such a name")
+		return errors.New("no scenario matches -only")
 	}
 	began := time.Now()
 	next := make(chan scenario)
@@ -76,7 +76,7 @@ func (r *runner) run(ctx context.Context, chosen []scenario) error {
 	return nil
 }
 
-// play gives one scenario its stage and waits for its end.
+// play runs one scenario on a new stage and waits for it to finish.
 func (r *runner) play(ctx context.Context, sc scenario) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -84,10 +84,10 @@ func (r *runner) play(ctx context.Context, sc scenario) {
 	s := &stage{ctx: ctx, runner: r, name: strings.ReplaceAll(sc.name, "/", "-")}
 	s.dir = filepath.Join(r.dir, s.name)
 	done := make(chan struct{})
-	go func() { // a goroutine of its own, so that a failed check can end it
+	go func() { // a separate goroutine, so that a failed check can exit it
 		defer close(done)
 		defer s.leave()
-		s.check(os.MkdirAll(s.dir, 0o755), "make a scratch folder")
+		s.check(os.MkdirAll(s.dir, 0o755), "create a temporary directory")
 		sc.play(s)
 		s.finished = true
 	}()
@@ -101,5 +101,5 @@ func (r *runner) play(ctx context.Context, sc scenario) {
 		return
 	}
 	r.failed = append(r.failed, sc.name)
-	fmt.Printf("FAILED  %-44s %6d ms\n%s\nwhat was run:\n%s\n", sc.name, took, s.failure, s.transcript.String())
+	fmt.Printf("FAILED  %-44s %6d ms\n%s\ncommands:\n%s\n", sc.name, took, s.failure, s.transcript.String())
 }

@@ -2,7 +2,7 @@ package conformance
 
 import "slices"
 
-// scenarios are all that is played.
+// scenarios returns the Kafka client scenarios.
 func scenarios() []scenario {
 	return slices.Concat(exchanges(), kcatScenarios(), libraryScenarios(), transactionScenarios(), shareScenarios(), toolScenarios())
 }

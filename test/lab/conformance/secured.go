@@ -11,16 +11,16 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// security is what secures further listeners of brokers, and what their clients need.
+// security holds the addresses and certificates of the secured listeners and their clients.
 type security struct {
-	ssl       string   // address of the first broker's listener for Kafka's clients by TLS
-	login     string   // of the one for those who log in, besides
-	addresses []string // of both listeners of all brokers
-	node, own string   // PEM files: the broker's key and certificate, and those of a client called alice
-	authority string   // the certificate of the authority of both
+	ssl       string   // address of the first broker's SSL listener
+	login     string   // address of its SASL_SSL listener
+	addresses []string // addresses of both listeners on all brokers
+	node, own string   // PEM files with the key and certificate of the broker and of the client alice
+	authority string   // certificate of the CA that issued both
 }
 
-// newSecurity issues certificates into a folder, and finds ports for that many brokers.
+// newSecurity issues certificates into dir and allocates ports for the brokers.
 func newSecurity(dir string, brokers int) (*security, error) {
 	addresses, err := node.FreeAddresses(2 * brokers)
 	if err != nil {
@@ -40,13 +40,13 @@ func newSecurity(dir string, brokers int) (*security, error) {
 	return s, err
 }
 
-// settings are those of Kafka, which nodes of ours and Apache Kafka's both have.
+// settings returns the security settings shared by duolog and Apache Kafka.
 func (s *security) settings() []string {
 	return append([]string{"ssl.keystore.type=PEM", "ssl.keystore.location=" + s.node, "ssl.truststore.type=PEM", "ssl.truststore.location=" + s.authority,
 		"ssl.client.auth=requested", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"}, permissionSettings...)
 }
 
-// flags are the settings as those of duolog start.
+// flags returns the settings as flags of duolog start.
 func (s *security) flags() (flags []string) {
 	for _, setting := range s.settings() {
 		name, value, _ := strings.Cut(setting, "=")
@@ -55,7 +55,7 @@ func (s *security) flags() (flags []string) {
 	return flags
 }
 
-// kafka are the settings of an Apache Kafka with that listener.
+// kafka returns the Apache Kafka settings for the secured listeners.
 func (s *security) kafka() []string {
 	if s == nil {
 		return nil
@@ -69,25 +69,27 @@ func (s *security) kafka() []string {
 		"listener.name.sasl_ssl.scram-sha-512"+module+"scram.ScramLoginModule required;")
 }
 
-// listeners are the further ones of a broker, the first of which has number 0.
+// listeners returns the secured listeners of a broker. Brokers are numbered from 0.
 func (s *security) listeners(broker int) string {
 	return "SSL://" + s.addresses[2*broker] + ",SASL_SSL://" + s.addresses[2*broker+1]
 }
 
-// Clients wait long enough for a busy machine; the console producer would give up after 1.5 s. Refusals end them at once.
+// Client timeouts allow for a busy machine; by default the console producer gives up after 1.5 s. Rejections still fail
+// immediately.
 const (
 	kcatPatience = "message.timeout.ms=120000"
 	javaPatience = "request.timeout.ms=60000\n"
 )
 
-// plainUser can log in by PLAIN, for which Apache Kafka has users of its own.
+// plainUser authenticates with PLAIN, for which Apache Kafka has a separate user list.
 const plainUser = "carol"
 
 func securedScenarios() []scenario {
 	return []scenario{{"kcat/tls", kcatTLS}, {"java/tls", javaTLS}, {"kcat/login", kcatLogin}, {"java/login", javaLogin}}
 }
 
-// kcatTLS writes and reads by TLS, with librdkafka, and is refused where one of the two sides knows nothing of the other's authority, or of TLS.
+// kcatTLS produces and consumes over TLS with librdkafka, and checks that connections fail if the CA is untrusted or
+// only one side uses TLS.
 func kcatTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
 	kcat := func(stdin string, args ...string) result {
@@ -97,18 +99,18 @@ func kcatTLS(s *stage) {
 	own := append(byTLS, "-X", "ssl.certificate.location="+secured.own, "-X", "ssl.key.location="+secured.own)
 	s.equal("kcat's exit code", kcat("one\n", append(byTLS, "-P")...).code, 0)
 	s.equal("kcat's exit code with a certificate", kcat("two\n", append(own, "-P")...).code, 0)
-	s.equal("what is read by TLS", kcat("", append(own, "-C", "-e", "-q")...).stdout, "one\ntwo\n")
+	s.equal("records consumed over TLS", kcat("", append(own, "-C", "-e", "-q")...).stdout, "one\ntwo\n")
 
 	r := kcat("three\n", "-P", "-X", "security.protocol=ssl")
-	s.equal("kcat's exit code without the authority", r.code, 1)
-	s.holds("an unknown authority", r.stderr, "certificate verify failed")
+	s.equal("kcat's exit code without the CA", r.code, 1)
+	s.holds("unknown CA", r.stderr, "certificate verify failed")
 	s.equal("kcat's exit code without TLS", kcat("four\n", "-P").code, 1)
 	r = s.run("five\n", s.runner.home.Kcat, append([]string{"-b", s.runner.kafka, "-t", topic, "-P", "-X", kcatPatience}, byTLS...)...)
-	s.equal("kcat's exit code by TLS at a listener without", r.code, 1)
-	s.equal("what is read in the end", kcat("", append(byTLS, "-C", "-e", "-q")...).stdout, "one\ntwo\n")
+	s.equal("kcat's exit code with TLS on a plaintext listener", r.code, 1)
+	s.equal("final topic content", kcat("", append(byTLS, "-C", "-e", "-q")...).stdout, "one\ntwo\n")
 }
 
-// javaTLS does the same by Java's client, in Kafka's tools.
+// javaTLS runs the same checks with the Java client, through Kafka's tools.
 func javaTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
 	config := s.file("client.properties", javaPatience+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
@@ -118,29 +120,29 @@ func javaTLS(s *stage) {
 	}
 	s.equal("the console producer's exit code", tool("one\ntwo\n", "ConsoleProducer", "--topic", topic, "--sync", "--command-config", config).code, 0)
 	r := tool("", "consumer.ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", "2", "--command-config", config)
-	s.equal("what the console consumer reads", r.stdout, "one\ntwo\n")
+	s.equal("console consumer output", r.stdout, "one\ntwo\n")
 	r = tool("", "TopicCommand", "--list", "--command-config", s.file("stranger.properties", "security.protocol=SSL\n"))
-	s.equal("the exit code without the authority", r.code, 1)
-	s.holds("an unknown authority", r.all(), "SSL handshake failed")
+	s.equal("exit code without the CA", r.code, 1)
+	s.holds("unknown CA", r.all(), "SSL handshake failed")
 }
 
-// mechanisms are the ways to log in.
+// mechanisms are the SASL mechanisms under test.
 var mechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}
 
-// newUser makes somebody who can log in by a mechanism, with the password pencil.
+// newUser creates a user for a SASL mechanism, with the password "pencil".
 func (s *stage) newUser(mechanism string) string {
 	user := s.own("user")
 	if mechanism == "PLAIN" {
 		if s.runner.binary == "" {
 			return plainUser
 		}
-		mechanism = "SCRAM-SHA-256" // ours takes the same password by both
+		mechanism = "SCRAM-SHA-256" // duolog uses the SCRAM credential for PLAIN too
 	}
 	s.mustTool("kafka.admin.ConfigCommand", "--entity-type", "users", "--entity-name", user, "--alter", "--add-config", mechanism+"=[password=pencil]")
 	return user
 }
 
-// kcatLogin writes as a user by each mechanism, and not with another password.
+// kcatLogin produces with each SASL mechanism and checks that a wrong password is rejected.
 func kcatLogin(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
 	for _, mechanism := range mechanisms {
@@ -154,10 +156,10 @@ func kcatLogin(s *stage) {
 		s.equal("kcat's exit code with a wrong password, by "+mechanism, r.code, 1)
 		s.holds("a wrong password", r.stderr, "SASL authentication error")
 	}
-	s.equal("what was written", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
+	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
 }
 
-// javaLogin does the same by Java's client.
+// javaLogin runs the same checks with the Java client.
 func javaLogin(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
 	for _, mechanism := range mechanisms {
@@ -173,10 +175,10 @@ func javaLogin(s *stage) {
 		s.equal("the console producer's exit code, by "+mechanism, write("pencil").code, 0)
 		s.holds("a wrong password", write("pen").all(), "SaslAuthenticationException")
 	}
-	s.equal("what was written", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
+	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
 }
 
-// rocketTLS sends and consumes by TLS, at the port at which others do so without.
+// rocketTLS sends and consumes over TLS, on the port that also serves plaintext clients.
 func (s *stage) rocketTLS(c rocketClient) {
 	topic := s.rocketName("topic")
 	by := []string{"-Dtls.enable=true"}

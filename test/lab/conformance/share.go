@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shareScenarios are about share groups (KIP-932).
+// shareScenarios test share groups (KIP-932).
 func shareScenarios() []scenario {
 	return []scenario{
 		{"java/share", javaShare},
@@ -26,10 +26,11 @@ func shareScenarios() []scenario {
 	}
 }
 
-// shareFromStart has a share group begin with the first record: else it would get only what is written after its first member has come.
+// shareFromStart makes a share group start at the earliest offset. By default it receives only records produced after
+// its first member joins.
 func (s *stage) shareFromStart(group string) {
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset", "earliest")
-	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "60000") // the longest, for slow machines
+	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "60000") // the maximum, for slow machines
 }
 
 // configure sets a config of a topic or a group.
@@ -46,9 +47,10 @@ func (s *stage) configure(kind kmsg.ConfigResourceType, of, name, value string) 
 	s.equal("the error of "+name, resp.Resources[0].ErrorCode, int16(0))
 }
 
-// leaves waits until a share group has so many records of each partition of a topic before it. Where it goes on Apache Kafka tells one acknowledgement late.
+// awaitShareLag waits until a share group has the given lag on each partition. It checks the lag because Apache Kafka
+// reports the start offset one acknowledgement late.
 func (s *stage) leaves(group, topic string, lags ...int64) {
-	s.becomes("what "+group+" has before it", lags, func() (any, error) {
+	s.becomes("lag of "+group, lags, func() (any, error) {
 		groups, err := s.admin().DescribeShareGroupOffsets(s.ctx, group)
 		if err != nil {
 			return nil, err
@@ -62,7 +64,7 @@ func (s *stage) leaves(group, topic string, lags ...int64) {
 	})
 }
 
-// javaShare has a member get all records of three partitions, each record once.
+// javaShare checks that one member receives each record of three partitions exactly once.
 func javaShare(s *stage) {
 	topic, group := s.newTopic("topic", samplePartitions), s.own("group")
 	records := samples(topic, "zstd", sampleCount)
@@ -82,7 +84,7 @@ func (s *stage) valuesOf(topic string, values ...string) {
 	s.check(s.franz().ProduceSync(s.ctx, records...).FirstErr(), "write to %s", topic)
 }
 
-// javaShareExplicit acknowledges in every way.
+// javaShareExplicit uses every acknowledgement type.
 func javaShareExplicit(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.valuesOf(topic, "a", "release", "b", "reject", "renew", "c")
@@ -95,7 +97,7 @@ func javaShareExplicit(s *stage) {
 	s.leaves(group, topic, 0)
 }
 
-// franzShare has two members share one partition. What one of them gives back comes again, to either.
+// franzShare runs two members on one partition. A released record is redelivered to either member.
 func franzShare(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	var values []string
@@ -145,10 +147,10 @@ func franzShare(s *stage) {
 		}
 	}
 	slices.Sort(once)
-	s.equal("what came first", once, values)
-	s.equal("how many came again", len(again), 20)
+	s.equal("first deliveries", once, values)
+	s.equal("number of redeliveries", len(again), 20)
 	for _, r := range again {
-		s.matches("what came again", r, `^v\d\d7 2$`)
+		s.matches("redelivered record", r, `^v\d\d7 2$`)
 	}
 	s.leaves(group, topic, 0)
 	for _, m := range members {
@@ -156,19 +158,19 @@ func franzShare(s *stage) {
 	}
 }
 
-// consoleShare reads by the console share consumer.
+// consoleShare consumes with the console share consumer.
 func consoleShare(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.valuesOf(topic, "one", "two", "three")
 	s.shareFromStart(group)
 	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "3", "--formatter-property", "print.delivery=true")
-	s.equal("what the console share consumer shows", out, "Delivery:1\tone\nDelivery:1\ttwo\nDelivery:1\tthree\n")
+	s.equal("console share consumer output", out, "Delivery:1\tone\nDelivery:1\ttwo\nDelivery:1\tthree\n")
 	s.leaves(group, topic, 0)
 }
 
 const shareTool = "consumer.group.ShareGroupCommand"
 
-// shareGroupsTool looks at a share group with a member and without, has it go on elsewhere, and deletes it.
+// shareGroupsTool describes a share group with and without a member, resets its offsets, and deletes it.
 func shareGroupsTool(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.valuesOf(topic, "one", "two", "three")
@@ -204,7 +206,7 @@ func shareGroupsTool(s *stage) {
 	s.lacks("list", s.mustTool(shareTool, "--list"), group+"\n")
 }
 
-// nextShared waits for a record of a member that has one at a time.
+// nextShared waits for the next record of a member that fetches one record at a time.
 func (s *stage) nextShared(member *kgo.Client) *kgo.Record {
 	for {
 		fetches := member.PollRecords(s.ctx, 1)
@@ -215,7 +217,7 @@ func (s *stage) nextShared(member *kgo.Client) *kgo.Record {
 	}
 }
 
-// franzShareLimit renews and releases a record until it has been delivered as often as the group allows.
+// franzShareLimit renews and releases a record until it reaches the group's delivery limit.
 func franzShareLimit(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.shareFromStart(group)
@@ -231,10 +233,11 @@ func franzShareLimit(s *stage) {
 		}
 	}
 	s.valuesOf(topic, "next")
-	s.equal("what comes then", string(s.nextShared(member).Value), "next")
+	s.equal("next record", string(s.nextShared(member).Value), "next")
 }
 
-// shareLapses has a member hang with a record. Java's consumer gets it when the lock has lapsed.
+// shareLapses stalls a member that holds a record. The Java consumer receives the record after the acquisition lock
+// expires.
 func shareLapses(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.shareFromStart(group)
@@ -245,10 +248,10 @@ func shareLapses(s *stage) {
 	s.equal("the first delivery", hangs.fetch(), "0-0, delivery 1")
 	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "1", "--formatter-property", "print.delivery=true")
 	s.matches("a later delivery", out, `^Delivery:[2-5]\tlapses$`)
-	s.equal("it came no sooner than the lock lapsed", time.Since(began) > 14*time.Second, true)
+	s.equal("redelivered only after the lock expired", time.Since(began) > 14*time.Second, true)
 }
 
-// shareLostMember has a member lose its connection while it has a record.
+// shareLostMember disconnects a member while it holds a record.
 func shareLostMember(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.shareFromStart(group)
@@ -267,7 +270,7 @@ func (s *stage) inTransaction(topic, value string, end kgo.TransactionEndTry) {
 	s.check(producer.EndTransaction(s.ctx, end), "end the transaction")
 }
 
-// shareTransactions has a group that reads committed records only. First returns the first value that a member gets.
+// shareTransactions tests a read_committed share group. first returns the first value that a member receives.
 func shareTransactions(first func(s *stage, topic, group string) string) func(*stage) {
 	return func(s *stage) {
 		topic, group := s.newTopic("topic", 1), s.own("group")
@@ -287,15 +290,15 @@ func firstByFranz(s *stage, topic, group string) string {
 	return string(s.nextShared(s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))).Value)
 }
 
-// shareDeadLetters rejects a record of an aborted transaction, and another one when the group has named a topic for them
-// (KIP-1191, which Apache Kafka has from 4.4 on).
+// shareDeadLetters rejects a record of an aborted transaction, then another record after the group has configured a
+// dead-letter topic (KIP-1191, in Apache Kafka since 4.4).
 func shareDeadLetters(s *stage) {
 	topic, named, group := s.newTopic("topic", 1), s.newTopic("named", int32(s.runner.nodes)), s.own("group") // a partition for each shard
 	s.shareFromStart(group)
 	s.inTransaction(topic, "first", kgo.TryAbort)
 	first := s.shareSession(group, topic)
 	s.equal("the record", first.fetch(), "0-0, delivery 1")
-	first.acknowledge(0, kgo.AckReject) // and nobody fetches afterwards
+	first.acknowledge(0, kgo.AckReject) // no fetch follows
 	s.equal("the dead letter", *s.fetchAll(1, "dlq."+group)[0].Value, "first")
 	s.holds("a resend to the group", s.run("", s.runner.binary, "dlq", "resend", group, "--bootstrap", s.runner.kafka).all(), "is a share group", "--to "+topic)
 	s.matches("the list of dead letters", s.duolog("dlq", "list"), `^`+group+` +1 `)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shareSession is a member of a share group that makes each request only when the scenario says so. Its topic has one partition.
+// shareSession is a share group member whose requests the scenario sends explicitly. Its topic has one partition.
 type shareSession struct {
 	*stage
 	client        *kgo.Client
@@ -25,7 +25,7 @@ func (s *stage) shareSession(group, topic string) *shareSession {
 	topics, err := s.admin().ListTopics(s.ctx, topic)
 	s.check(err, "look for %s", topic)
 	id := make([]byte, 16)
-	_, _ = rand.Read(id) // it can't fail
+	_, _ = rand.Read(id) // never fails
 	m := &shareSession{stage: s, client: s.franz(), group: group, member: base64.RawURLEncoding.EncodeToString(id), topic: topics[topic].ID}
 	m.leader = m.client.Broker(int(topics[topic].Partitions[0].Leader))
 	beat := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: m.member, SubscribedTopicNames: []string{topic}}
@@ -40,7 +40,7 @@ func (s *stage) shareSession(group, topic string) *shareSession {
 	return m
 }
 
-// request makes the session's next ShareFetch, and returns what the response says of the partition.
+// request sends the session's next ShareFetch and returns the partition's response.
 func (m *shareSession) request(records int32, acks ...kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) (p kmsg.ShareFetchResponseTopicPartition) {
 	req := &kmsg.ShareFetchRequest{
 		GroupID: &m.group, MemberID: &m.member, ShareSessionEpoch: m.epoch, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: records, BatchSize: records,
@@ -56,7 +56,7 @@ func (m *shareSession) request(records int32, acks ...kmsg.ShareFetchRequestTopi
 	return p
 }
 
-// fetch waits for records, and describes the first run of them.
+// fetch waits for records and describes the first acquired range.
 func (m *shareSession) fetch() string {
 	for {
 		if got := m.request(100).AcquiredRecords; len(got) > 0 {
@@ -65,7 +65,7 @@ func (m *shareSession) fetch() string {
 	}
 }
 
-// acknowledge fetches nothing.
+// acknowledge acknowledges an offset without fetching.
 func (m *shareSession) acknowledge(offset int64, how kgo.AckStatus) {
 	p := m.request(0, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{int8(how)}})
 	m.check(kerr.ErrorForCode(p.AcknowledgeErrorCode), "%v", how)

@@ -19,13 +19,13 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// Who administers the broker that is judged. Tools find it in a file of RocketMQ's.
+// Admin credentials of the broker under test. mqadmin reads them from conf/tools.yml.
 const (
 	rootUser   = "root"
 	rootSecret = "the password of root"
 )
 
-// judgeSigned plays against a broker whose clients have to sign, ours or Apache RocketMQ.
+// runSigned runs the scenarios against a duolog or Apache RocketMQ broker that requires signed requests.
 func judgeSigned(ctx context.Context, r *runner, o options) error {
 	tools := filepath.Join(r.dir, "conf", "tools.yml")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(tools), 0o755),
@@ -76,16 +76,16 @@ func judgeSigned(ctx context.Context, r *runner, o options) error {
 	s := &stage{ctx: ctx, runner: r, name: "root", dir: r.dir}
 	if made := s.run("", o.binary, "user", "add", rootUser, "--rocketmq", "--password-file", password, "--bootstrap", n.Kafka); made.code != 0 {
 		n.Kill()
-		return fmt.Errorf("no user can be made: %s", made.all())
+		return fmt.Errorf("cannot create user: %s", made.all())
 	}
 	if err := r.run(ctx, chosen()); err != nil {
 		n.Kill()
-		return fmt.Errorf("%w\nthe end of the node's log:\n%s", err, n.Log())
+		return fmt.Errorf("%w\nnode log tail:\n%s", err, n.Log())
 	}
 	return n.Stop()
 }
 
-// signed sends as a user who may not and who may, and consumes then. Package access tries other passwords.
+// signed sends before and after the user is authorized, then consumes. Package access tests invalid passwords.
 func (s *stage) signed(c rocketClient) {
 	topic, user := s.rocketName("topic"), strings.ReplaceAll(s.rocketName("user"), "-", "")
 	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "1", "-w", "1")
@@ -94,11 +94,11 @@ func (s *stage) signed(c rocketClient) {
 		s.mqadmin("createAcl", "-c", s.runner.cluster(), "-s", "User:"+user, "-r", resource, "-a", actions, "-d", "Allow")
 	}
 	allow("Topic:"+topic, "Get")
-	s.equal("what may not be sent", s.sendSigned(c, topic, user, "12345678"), "code 16")
+	s.equal("unauthorized send", s.sendSigned(c, topic, user, "12345678"), "code 16")
 	allow("Topic:"+topic, "Pub,Sub,Get")
 	allow("Group:"+s.rocketName("group"), "Sub")
-	s.equal("what may be sent", s.sendSigned(c, topic, user, "12345678"), "SEND_OK")
-	s.equal("what is consumed", s.consumeSigned(c, topic, user, "12345678"), "signed")
+	s.equal("authorized send", s.sendSigned(c, topic, user, "12345678"), "SEND_OK")
+	s.equal("consumed message", s.consumeSigned(c, topic, user, "12345678"), "signed")
 }
 
 func (s *stage) sendSigned(c rocketClient, topic, user, secret string) string {
@@ -109,7 +109,7 @@ func (s *stage) sendSigned(c rocketClient, topic, user, secret string) string {
 		producer.WithInstanceName(s.own(secret)), producer.WithRetry(0), producer.WithCredentials(primitive.Credentials{AccessKey: user, SecretKey: secret}))
 	s.check(err, "a producer")
 	s.check(p.Start(), "start a producer")
-	defer func() { _ = p.Shutdown() }() // it has its answer
+	defer func() { _ = p.Shutdown() }() // the send has completed
 	r, err := p.SendSync(s.ctx, primitive.NewMessage(topic, []byte("signed")))
 	if err != nil {
 		if code := regexp.MustCompile(`(?i)code: ?(\d+)`).FindStringSubmatch(err.Error()); code != nil {
@@ -130,18 +130,18 @@ func (s *stage) consumeSigned(c rocketClient, topic, user, secret string) string
 	return body(b.all()[0])
 }
 
-// mqadminAccess makes, shows and removes a user with rules.
+// mqadminAccess creates, lists and deletes a user and its ACLs.
 func mqadminAccess(s *stage) {
 	user, cluster := "reader", []string{"-c", s.runner.cluster()}
 	tool := func(args ...string) string { return s.mqadmin(append(args, cluster...)...) }
 	s.holds("a new user", tool("createUser", "-u", user, "-p", "12345678"), "success")
 	s.matches("the users", tool("listUser"), rootUser+`\s.*Super`, user+`\s.*Normal`)
-	s.holds("a new rule", tool("createAcl", "-s", "User:"+user, "-r", "Topic:orders*,Group:billing", "-a", "Sub", "-i", "10.0.0.7", "-d", "Allow"), "success")
-	s.matches("the rules", tool("getAcl", "-s", "User:"+user), `User:reader\s+Custom\s+Topic:orders\*\s+\[?Sub`, `Group:billing\s+\[?Sub`, `10\.0\.0\.7`, `Allow`)
+	s.holds("added ACL", tool("createAcl", "-s", "User:"+user, "-r", "Topic:orders*,Group:billing", "-a", "Sub", "-i", "10.0.0.7", "-d", "Allow"), "success")
+	s.matches("ACL list", tool("getAcl", "-s", "User:"+user), `User:reader\s+Custom\s+Topic:orders\*\s+\[?Sub`, `Group:billing\s+\[?Sub`, `10\.0\.0\.7`, `Allow`)
 	tool("updateAcl", "-s", "User:"+user, "-r", "Topic:orders*", "-a", "Pub", "-d", "Deny")
-	s.matches("the rule in its place", tool("listAcl", "-s", user), `Topic:orders\*\s+\[?Pub.*Deny`)
+	s.matches("updated ACL", tool("listAcl", "-s", user), `Topic:orders\*\s+\[?Pub.*Deny`)
 	tool("deleteAcl", "-s", "User:"+user, "-r", "Group:billing")
-	s.lacks("the rules that are left", tool("getAcl", "-s", "User:"+user), "billing")
+	s.lacks("remaining ACLs", tool("getAcl", "-s", "User:"+user), "billing")
 	tool("deleteUser", "-u", user)
-	s.lacks("the users that are left", tool("listUser"), user)
+	s.lacks("remaining users", tool("listUser"), user)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// stage is what a scenario plays on: the broker, the clients, names of its own. Like testing.T it ends the scenario at the
-// first check that fails; it must be used from the scenario's own goroutine.
+// stage is a scenario's environment: the broker, the clients and unique names. Like testing.T, it stops the scenario at
+// the first failed check and must be used from the scenario's goroutine.
 type stage struct {
 	ctx    context.Context
 	runner *runner
@@ -32,7 +32,7 @@ type stage struct {
 	failure    string
 }
 
-// leave runs when the scenario ends, however it ends.
+// leave runs when the scenario ends, whether it passed, failed or panicked.
 func (s *stage) leave() {
 	if !s.finished && s.failure == "" {
 		s.failure = fmt.Sprintf("the scenario panicked: %v", recover())
@@ -42,7 +42,7 @@ func (s *stage) leave() {
 	}
 }
 
-// atEnd has f called when the scenario ends.
+// atEnd registers f to run when the scenario ends.
 func (s *stage) atEnd(f func()) { s.cleanup = append(s.cleanup, f) }
 
 // fatal ends the scenario as failed.
@@ -65,7 +65,7 @@ func (s *stage) equal(what string, got, want any) {
 	}
 }
 
-// holds fails the scenario if text lacks one of the parts.
+// contains fails the scenario if text lacks one of the parts.
 func (s *stage) holds(what, text string, parts ...string) {
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -74,7 +74,7 @@ func (s *stage) holds(what, text string, parts ...string) {
 	}
 }
 
-// lacks fails the scenario if text has one of the parts.
+// lacks fails the scenario if text contains one of the parts.
 func (s *stage) lacks(what, text string, parts ...string) {
 	for _, part := range parts {
 		if strings.Contains(text, part) {
@@ -83,7 +83,7 @@ func (s *stage) lacks(what, text string, parts ...string) {
 	}
 }
 
-// matches fails the scenario if one of the patterns finds nothing in text; ^ and $ are ends of lines.
+// matches fails the scenario if a pattern does not match text. ^ and $ match at line boundaries.
 func (s *stage) matches(what, text string, patterns ...string) {
 	for _, pattern := range patterns {
 		if !regexp.MustCompile("(?m)" + pattern).MatchString(text) {
@@ -92,7 +92,7 @@ func (s *stage) matches(what, text string, patterns ...string) {
 	}
 }
 
-// own is a name of a topic or group that is this scenario's alone.
+// own returns a topic or group name that is unique to this scenario.
 func (s *stage) own(name string) string { return s.name + s.runner.tag + "-" + name }
 
 // file writes a file into the scenario's folder and returns its path.
@@ -102,16 +102,16 @@ func (s *stage) file(name, content string) string {
 	return path
 }
 
-// result is how a program ended.
+// result is the output and exit code of a program.
 type result struct {
 	stdout, stderr string
 	code           int
 }
 
-// all is what the program wrote, to both.
+// all returns standard output followed by standard error.
 func (r result) all() string { return r.stdout + r.stderr }
 
-// run runs a program to its end.
+// run runs a program and waits for it to exit.
 func (s *stage) run(stdin, program string, args ...string) result {
 	cmd := exec.CommandContext(s.ctx, program, args...)
 	var stdout, stderr bytes.Buffer
@@ -124,12 +124,12 @@ func (s *stage) run(stdin, program string, args ...string) result {
 		s.fatal("%s: %v", program, err)
 	}
 	if err := s.ctx.Err(); err != nil {
-		s.fatal("%s %s did not end in time: %v", filepath.Base(program), shown, err)
+		s.fatal("%s %s timed out: %v", filepath.Base(program), shown, err)
 	}
 	return r
 }
 
-// must runs a program that has to succeed.
+// must runs a program that must succeed.
 func (s *stage) must(stdin, program string, args ...string) result {
 	r := s.run(stdin, program, args...)
 	if r.code != 0 {
@@ -138,7 +138,7 @@ func (s *stage) must(stdin, program string, args ...string) result {
 	return r
 }
 
-// clip keeps a long output readable.
+// clip truncates long output.
 func clip(text string) string {
 	const most = 4000
 	if len(text) > most {
@@ -147,7 +147,7 @@ func clip(text string) string {
 	return text
 }
 
-// franz is a client for what a scenario does beside its story.
+// franz returns a franz-go client for scenario setup and verification.
 func (s *stage) franz(opts ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.runner.kafka), kgo.ClientID("conformance")}, opts...)...)
 	s.check(err, "franz-go")
@@ -155,14 +155,14 @@ func (s *stage) franz(opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// admin is for what a scenario arranges or looks up beside its story.
+// admin returns an admin client for scenario setup and verification.
 func (s *stage) admin() *kadm.Client { return kadm.NewClient(s.franz()) }
 
-// newTopic makes a topic beside the story, and waits until the broker shows it with leaders: Apache Kafka answers earlier.
+// newTopic creates a topic and waits until its partitions have leaders. Apache Kafka responds before they do.
 func (s *stage) newTopic(name string, partitions int32) string {
 	topic := s.own(name)
 	admin := s.admin()
-	forever := "-1" // the samples are older than any broker's retention, and one of the scenarios asks for a round of it
+	forever := "-1" // the samples are older than the default retention, and one scenario triggers a retention pass
 	_, err := admin.CreateTopic(s.ctx, partitions, 1, map[string]*string{"retention.ms": &forever}, topic)
 	s.check(err, "create %s", topic)
 	s.until(topic+" has leaders", func() bool {
@@ -179,7 +179,7 @@ func (s *stage) newTopic(name string, partitions int32) string {
 	return topic
 }
 
-// until waits for a condition, which it looks at a few times a second.
+// until polls a condition until it is true.
 func (s *stage) until(what string, holds func() bool) {
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()
@@ -192,7 +192,7 @@ func (s *stage) until(what string, holds func() bool) {
 	}
 }
 
-// duolog runs a verb of our own command line, which has to succeed.
+// duolog runs a duolog command that must succeed.
 func (s *stage) duolog(args ...string) string {
 	return s.must("", s.runner.binary, append(args, "--bootstrap", s.runner.kafka)...).stdout
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Topics of Kafka's word count example, which has them built in.
+// Topic names hard-coded in Kafka's word count example.
 const (
 	streamsInput  = "streams-plaintext-input"
 	streamsOutput = "streams-wordcount-output"
 )
 
-// streamsProperties make the example commit often, and its group notice soon that a member was killed.
+// streamsProperties make the example commit often and its group detect a killed member quickly.
 const streamsProperties = `bootstrap.servers=%s
 application.id=%s
 state.dir=%s
@@ -28,11 +28,11 @@ session.timeout.ms=6000
 heartbeat.interval.ms=1500
 `
 
-// streamsKills is how often the program is killed in the midst of its work when it counts exactly once.
+// streamsKills is the number of times the program is killed during exactly-once processing.
 const streamsKills = 10
 
-// streamsWordCount has Kafka Streams count words in a state store, first with one guarantee, then with the other. The program is killed
-// and its disk is lost; the one after it goes on from the counts that are in the store's changelog.
+// streamsWordCount runs the Kafka Streams word count with each processing guarantee. The program is killed and its
+// state directory deleted, and the restarted program must restore the counts from the changelog.
 func streamsWordCount(s *stage) {
 	_, err := s.admin().CreateTopics(s.ctx, 1, 1, nil, streamsInput, streamsOutput)
 	s.check(err, "create the topics of the example")
@@ -41,26 +41,26 @@ func streamsWordCount(s *stage) {
 	exactlyOnce(s, said)
 }
 
-// atLeastOnce kills the program when it has nothing to do: else words would be counted again.
+// atLeastOnce kills the program only when it is idle, because words would otherwise be counted twice.
 func atLeastOnce(s *stage, said map[string]int64) {
 	w := s.countWords("at_least_once", said)
 	w.say("all streams lead to kafka", "hello kafka streams", "join kafka summit")
 	w.begin()
 	w.program.expect("the counts of words", maps.Clone(said), w.latest)
-	// Words go through a topic of their own.
-	w.program.expect("what the program has committed", map[string]int64{
+	// Words pass through a repartition topic.
+	w.program.expect("committed offsets", map[string]int64{
 		streamsInput + "/0": 3, w.id + "-KSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition/0": 11,
 	}, func() (any, error) { return s.offsets(w.id), nil })
 	w.program.kill()
-	s.check(os.RemoveAll(w.state), "lose the program's disk")
+	s.check(os.RemoveAll(w.state), "delete the state directory")
 	w.say("hello again kafka", "all is well")
 	w.begin()
 	w.program.expect("the counts of words after the program was killed", said, w.latest)
 	w.end()
 }
 
-// exactlyOnce kills the program again and again while lines come in. Whoever reads what is committed sees each count of each word once
-// and in its turn.
+// exactlyOnce kills the program repeatedly while lines arrive. A read_committed consumer must see each count of each
+// word once, in order.
 func exactlyOnce(s *stage, said map[string]int64) {
 	w := s.countWords("exactly_once_v2", said)
 	for kill := range streamsKills {
@@ -71,8 +71,8 @@ func exactlyOnce(s *stage, said map[string]int64) {
 			return len(w.output()) > before, nil
 		})
 		w.program.kill()
-		if kill == streamsKills/2 { // its transaction is now nobody's, and ends by its time-out
-			s.check(os.RemoveAll(w.state), "lose the program's disk")
+		if kill == streamsKills/2 { // the open transaction is orphaned and times out
+			s.check(os.RemoveAll(w.state), "delete the state directory")
 		}
 	}
 	w.begin()
@@ -88,23 +88,24 @@ func exactlyOnce(s *stage, said map[string]int64) {
 	w.end()
 }
 
-// wordCount is the example with one guarantee. It counts all words of the topic, also those that came before its time.
+// wordCount runs the example with one guarantee. It counts all words in the topic, including those written before it
+// started.
 type wordCount struct {
 	s         *stage
 	id, state string
-	conf      string // a file
+	conf      string // file path
 	said      map[string]int64
 	input     *kgo.Client
-	output    func() []*kgo.Record // what it has written and committed until now
+	output    func() []*kgo.Record // returns the records committed so far
 	program   *companion
 }
 
-// countWords prepares the example. What said has is in the topic, and say adds to it.
+// countWords prepares the example. produced holds the word counts already in the topic, and produce updates it.
 func (s *stage) countWords(guarantee string, said map[string]int64) *wordCount {
 	w := &wordCount{s: s, id: s.own(guarantee), state: filepath.Join(s.dir, guarantee), said: said, input: s.franz()}
 	w.conf = s.file(guarantee+".properties", fmt.Sprintf(streamsProperties, s.runner.kafka, w.id, w.state, guarantee))
 	ends, err := s.admin().ListEndOffsets(s.ctx, streamsOutput)
-	s.check(err, "the end of %s", streamsOutput)
+	s.check(err, "list end offsets of %s", streamsOutput)
 	begin, _ := ends.Lookup(streamsOutput, 0)
 	all := s.follow(streamsOutput, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	w.output = func() []*kgo.Record {
@@ -122,7 +123,7 @@ func (w *wordCount) begin() {
 	w.program = w.s.launchJVM("streams", "org.apache.kafka.streams.examples.wordcount.WordCountDemo", w.conf)
 }
 
-// end stops the program and looks at the topics that it has made.
+// end stops the program and checks the topics that it created.
 func (w *wordCount) end() {
 	w.program.kill()
 	topics, err := w.s.admin().ListTopics(w.s.ctx)
@@ -137,7 +138,7 @@ func (w *wordCount) end() {
 	w.s.equal("changelog topics of the program", changelogs, 1)
 }
 
-// say writes lines for the program.
+// produce writes input lines for the program.
 func (w *wordCount) say(lines ...string) {
 	records := make([]*kgo.Record, len(lines))
 	for i, line := range lines {
@@ -149,7 +150,7 @@ func (w *wordCount) say(lines ...string) {
 	w.s.check(w.input.ProduceSync(w.s.ctx, records...).FirstErr(), "write lines")
 }
 
-// latest are the newest counts.
+// latest returns the latest count of each word.
 func (w *wordCount) latest() (any, error) {
 	latest := map[string]int64{}
 	for _, r := range w.output() {
@@ -162,21 +163,21 @@ func (w *wordCount) latest() (any, error) {
 	return latest, nil
 }
 
-// count is the number in a record of the program.
+// count decodes the count in an output record.
 func count(r *kgo.Record) (int64, error) {
 	if len(r.Value) != 8 {
-		return 0, fmt.Errorf("the count of %q is %q, which is no long", r.Key, r.Value)
+		return 0, fmt.Errorf("the count of %q is %q, which is not a 64-bit integer", r.Key, r.Value)
 	}
 	return int64(binary.BigEndian.Uint64(r.Value)), nil
 }
 
-// write writes records to a broker, whose partitions they may name.
+// write produces records to a broker. Records may specify their partition.
 func (s *stage) write(broker string, records ...*kgo.Record) {
 	client := s.franz(kgo.SeedBrokers(broker))
 	s.check(client.ProduceSync(s.ctx, records...).FirstErr(), "write to %s", records[0].Topic)
 }
 
-// follow reads a topic from its beginning. Each call of what it returns has all records that have come until then.
+// follow consumes a topic from the beginning. The returned function returns all records received so far.
 func (s *stage) follow(topic string, opts ...kgo.Opt) func() []*kgo.Record {
 	return s.followAt(s.runner.kafka, topic, opts...)
 }

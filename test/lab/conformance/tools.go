@@ -37,7 +37,7 @@ func toolScenarios() []scenario {
 
 const toolPackage = "org.apache.kafka.tools."
 
-// tool runs one of Kafka's tools by its class, given without the package if that is the usual one.
+// tool runs a Kafka tool by class name. The package is omitted for classes in toolPackage.
 func (s *stage) tool(stdin, class string, args ...string) result {
 	if !strings.HasPrefix(class, "kafka.") {
 		class = toolPackage + class
@@ -45,21 +45,21 @@ func (s *stage) tool(stdin, class string, args ...string) result {
 	return s.run(stdin, "java", append(append(s.jvm(class), "--bootstrap-server", s.runner.kafka), args...)...)
 }
 
-// mustTool is tool that has to succeed; it returns what the tool wrote to standard output.
+// mustTool runs a tool that must succeed and returns its standard output.
 func (s *stage) mustTool(class string, args ...string) string {
 	r := s.tool("", class, args...)
 	s.equal(class+"'s exit code", r.code, 0)
 	return r.stdout
 }
 
-// consoleTools write by the console producer and read by the console consumer.
+// consoleTools produces with the console producer and consumes with the console consumer.
 func consoleTools(s *stage) {
 	topic := s.newTopic("topic", 1)
 	r := s.tool("h1:v1,h2:NULL\tk1\tone\nNULL\tNULL\ttwo\nh3:v3\tk3\tNULL\n", "ConsoleProducer", "--topic", topic, "--sync",
 		"--compression-codec", "lz4", "--reader-property", "parse.key=true", "--reader-property", "parse.headers=true",
 		"--reader-property", "null.marker=NULL", "--request-required-acks", "all")
 	s.equal("the console producer's exit code", r.code, 0)
-	s.equal("what the console producer says", r.stdout, "")
+	s.equal("console producer output", r.stdout, "")
 	out := s.mustTool("consumer.ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", "3",
 		"--formatter-property", "print.key=true", "--formatter-property", "print.headers=true",
 		"--formatter-property", "print.partition=true", "--formatter-property", "print.offset=true",
@@ -71,7 +71,7 @@ func consoleTools(s *stage) {
 	s.equal("lines of the console consumer", strings.Count(out, "\n"), 3)
 }
 
-// consoleConsumer starts at offsets, in a group, over a pattern, and gives up when nothing comes.
+// consoleConsumer tests explicit offsets, groups, topic patterns and the idle timeout.
 func consoleConsumer(s *stage) {
 	topic := s.newTopic("topic", samplePartitions)
 	records := samples(topic, "zstd", sampleCount)
@@ -120,7 +120,7 @@ func deleteRecords(s *stage) {
 	s.equal("earliest", s.mustTool("GetOffsetShell", "--topic", topic, "--time", "earliest"),
 		fmt.Sprintf("%[1]s:0:5\n%[1]s:1:14\n%[1]s:2:0\n", topic))
 	out = s.mustKcat("", "-C", "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q", "-f", "%o ")
-	s.equal("what is left", out, "5 6 7 8 9 10 11 12 13 ")
+	s.equal("remaining entries", out, "5 6 7 8 9 10 11 12 13 ")
 }
 
 func logDirs(s *stage) {
@@ -138,7 +138,7 @@ func brokerAPIVersions(s *stage) {
 	s.lacks("broker-api-versions", out, "ERROR")
 }
 
-// perfTools write and read by the tools that measure; how fast that was is not judged.
+// perfTools runs the producer and consumer performance tools. Throughput is not checked.
 func perfTools(s *stage) {
 	topic := s.newTopic("topic", 2)
 	r := s.must("", "java", append(s.jvm(toolPackage+"ProducerPerformance"), "--bootstrap-server", s.runner.kafka, "--topic", topic,
@@ -148,7 +148,7 @@ func perfTools(s *stage) {
 	s.matches("consumer-perf", out, `^start\.time, end\.time, `, `^20\d\d-.*, 20000, \d+`)
 }
 
-// verifiableTools are those with which Apache Kafka tests itself: every event is a line of JSON.
+// verifiableTools runs the tools of Apache Kafka's system tests, which print each event as a JSON line.
 func verifiableTools(s *stage) {
 	topic := s.newTopic("topic", 2)
 	out := s.mustTool("VerifiableProducer", "--topic", topic, "--max-messages", "500", "--acks", "-1")
@@ -158,7 +158,7 @@ func verifiableTools(s *stage) {
 	s.holds("verifiable consumer", out, `"name":"partitions_assigned"`, `"name":"records_consumed"`, `"success":true`, `"name":"shutdown_complete"`)
 }
 
-// clusterTools look at the cluster itself.
+// clusterTools describes the metadata quorum, the cluster id and the features.
 func clusterTools(s *stage) {
 	out := s.mustTool("MetadataQuorumCommand", "describe", "--status")
 	s.matches("quorum status", out, `^ClusterId: +\S{22}$`, `^LeaderId: +\d+$`, `^LeaderEpoch: +\d+$`, `^HighWatermark: +\d+$`, `^CurrentVoters: +\[\{"id": `+s.brokerID()+`,`)
@@ -170,7 +170,7 @@ func clusterTools(s *stage) {
 	s.matches("features", r.stdout, `^Feature: metadata\.version +SupportedMinVersion: .*FinalizedVersionLevel: `)
 }
 
-// leaderTools elect leaders and move partitions to where they are.
+// leaderTools runs a leader election and reassigns partitions to their current replicas.
 func leaderTools(s *stage) {
 	topic := s.newTopic("topic", 2)
 	out := s.mustTool("LeaderElectionCommand", "--election-type", "preferred", "--topic", topic, "--partition", "0")
@@ -184,11 +184,11 @@ func leaderTools(s *stage) {
 		"Reassignment of partition "+topic+"-0 is completed.")
 	file = s.file("away.json", fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[99]}]}`, topic))
 	r := s.tool("", reassign, "--reassignment-json-file", file, "--execute")
-	s.equal("exit code of a move to a broker that is not there", r.code, 1)
-	s.holds("a move to a broker that is not there", r.all(), "Unknown broker id 99")
+	s.equal("exit code of a reassignment to an unknown broker", r.code, 1)
+	s.holds("reassignment to an unknown broker", r.all(), "Unknown broker id 99")
 }
 
-// replicas are the brokers that have partition 0 of a topic, with commas between them.
+// replicas returns the comma-separated broker ids of the replicas of partition 0.
 func (s *stage) replicas(topic string) string {
 	seen, err := s.admin().ListTopics(s.ctx, topic)
 	s.check(err, "look for %s", topic)

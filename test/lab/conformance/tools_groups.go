@@ -12,7 +12,7 @@ import (
 
 const groupsTool = "consumer.group.ConsumerGroupCommand"
 
-// emptyGroup makes a topic with samples and a group that has committed offset 5 in each of its partitions and left.
+// emptyGroup creates a topic with samples and a group without members that has committed offset 5 on each partition.
 func (s *stage) emptyGroup(name string) (group, topic string) {
 	topic = s.newTopic(name, samplePartitions)
 	writeFranz(s, samples(topic, "none", sampleCount))
@@ -29,7 +29,7 @@ func (s *stage) committedGroup(topic string) string {
 	return group
 }
 
-// rows are the lines of a table without its padding, the header first.
+// rows returns the lines of a table without padding, header first.
 func rows(out string) []string {
 	var list []string
 	for line := range strings.Lines(out) {
@@ -71,7 +71,7 @@ func (s *stage) sameRows(what, out string, want []string) {
 	}
 }
 
-// consumerGroupsMembers describes a group with two members, and is refused what a live group refuses.
+// consumerGroupsMembers describes a group with two members and checks that an active group cannot be reset or deleted.
 func consumerGroupsMembers(s *stage) {
 	topic := s.newTopic("topic", samplePartitions)
 	writeFranz(s, samples(topic, "none", sampleCount))
@@ -102,7 +102,7 @@ func consumerGroupsMembers(s *stage) {
 	stop()
 }
 
-// pollInBackground lets members of a group work until stop is called.
+// pollInBackground polls the group members until stop is called.
 func (s *stage) pollInBackground(members ...*kgo.Client) (stop func()) {
 	done := make(chan struct{})
 	for _, m := range members {
@@ -127,7 +127,7 @@ func (s *stage) pollInBackground(members ...*kgo.Client) (stop func()) {
 	return stop
 }
 
-// reset resets a group's topic and compares the plan that is printed, and then what is committed.
+// reset resets a group's offsets for a topic and checks the printed plan and the committed offsets.
 func (s *stage) reset(group, topic string, execute bool, want [samplePartitions]int64, how ...string) {
 	mode := "--dry-run"
 	if execute {
@@ -148,7 +148,7 @@ func (s *stage) reset(group, topic string, execute bool, want [samplePartitions]
 	s.equal("committed after "+what, s.offsets(group), committed)
 }
 
-// resetEnds resets by place.
+// resetEnds resets offsets by position.
 func resetEnds(s *stage) {
 	group, topic := s.emptyGroup("topic")
 	s.reset(group, topic, false, [3]int64{0, 0, 0}, "--to-earliest")
@@ -160,16 +160,16 @@ func resetEnds(s *stage) {
 	s.reset(group, topic, true, [3]int64{14, 14, 14}, "--to-current")
 }
 
-// resetTimes resets by time.
+// resetTimes resets offsets by timestamp.
 func resetTimes(s *stage) {
-	group, topic := s.emptyGroup("topic") // partition p has the times p, p+3, p+6, …
+	group, topic := s.emptyGroup("topic") // partition p has timestamps p, p+3, p+6, …
 	at := time.UnixMilli(sampleTime + 10).UTC().Format("2006-01-02T15:04:05.000Z")
 	s.reset(group, topic, true, [3]int64{4, 3, 3}, "--to-datetime", at)
 	s.reset(group, topic, true, [3]int64{0, 0, 0}, "--by-duration", "P3650D")
 	s.reset(group, topic, true, [3]int64{14, 14, 14}, "--by-duration", "PT1S")
 }
 
-// resetFile exports a plan, changes it, and resets by it.
+// resetFile exports a reset plan, edits it, and applies it.
 func resetFile(s *stage) {
 	group, topic := s.emptyGroup("topic")
 	out := s.mustTool(groupsTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--dry-run", "--export")
@@ -192,7 +192,7 @@ func deleteGroups(s *stage) {
 	s.holds("a second delete", r.all(), "GroupIdNotFoundException")
 }
 
-// groupRecords reads __consumer_offsets with the formatters that Kafka has for its records. They put no line between these.
+// groupRecords reads __consumer_offsets with Kafka's message formatters, which print no newline between records.
 func groupRecords(s *stage) {
 	group, topic := s.emptyGroup("topic")
 	member := s.franz(kgo.ConsumerGroup(s.own("live")), kgo.ConsumeTopics(topic), kgo.InstanceID("one"), kgo.DisableAutoCommit())

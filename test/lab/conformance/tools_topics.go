@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// topicsTool is the life of a topic by kafka-topics.
+// topicsTool tests the lifecycle of a topic with kafka-topics.
 func topicsTool(s *stage) {
 	topic := s.own("topic")
 	create := []string{"--create", "--topic", topic, "--partitions", "2", "--replication-factor", "1"}
@@ -31,7 +31,7 @@ func topicsTool(s *stage) {
 	s.holds("a second delete", r.all(), "Topic '"+topic+"' does not exist as expected")
 }
 
-// topicsDescribe are the questions of kafka-topics that filter, and what it refuses.
+// topicsDescribe tests the describe filters of kafka-topics and its error cases.
 func topicsDescribe(s *stage) {
 	topic := s.newTopic("topic", 2)
 	for _, filter := range []string{"--unavailable-partitions", "--under-replicated-partitions", "--under-min-isr-partitions"} {
@@ -51,14 +51,14 @@ func topicsDescribe(s *stage) {
 	}
 }
 
-// configsTool reads and changes settings of topics and of the broker by kafka-configs.
+// configsTool reads and changes topic and broker configs with kafka-configs.
 func configsTool(s *stage) {
 	topic := s.newTopic("topic", 1)
 	entity := []string{"--entity-type", "topics", "--entity-name", topic}
 	configs := func(args ...string) string {
 		return s.mustTool("kafka.admin.ConfigCommand", append(entity, args...)...)
 	}
-	configs("--alter", "--delete-config", "retention.ms") // which newTopic has set
+	configs("--alter", "--delete-config", "retention.ms") // set by newTopic
 	s.equal("untouched", configs("--describe"), "Dynamic configs for topic "+topic+" are:\n")
 	s.equal("alter", configs("--alter", "--add-config", "retention.ms=60000,max.message.bytes=2000"), "Completed updating config for topic "+topic+".\n")
 	out := configs("--describe")
@@ -72,28 +72,28 @@ func configsTool(s *stage) {
 
 	configs("--alter", "--delete-config", "retention.ms")
 	s.lacks("one deleted", configs("--describe"), "retention.ms")
-	s.matches("all of them", configs("--describe", "--all"), `^  retention\.ms=604800000 `, `^  cleanup\.policy=delete `)
+	s.matches("all configs", configs("--describe", "--all"), `^  retention\.ms=604800000 `, `^  cleanup\.policy=delete `)
 	r = s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "retention.ms=often")...)
 	s.equal("exit code of a bad value", r.code, 1)
 	s.holds("a bad value", r.all(), "InvalidConfigurationException")
 	out = s.mustTool("kafka.admin.ConfigCommand", "--entity-type", "brokers", "--entity-name", s.brokerID(), "--describe", "--all")
-	s.matches("the broker's", out, `^All configs for broker \d+ are:$`, `^  message\.max\.bytes=4194304 `)
+	s.matches("broker configs", out, `^All configs for broker \d+ are:$`, `^  message\.max\.bytes=4194304 `)
 }
 
-// brokersTool changes settings of a running broker, and of all, by kafka-configs.
+// brokersTool changes per-broker and cluster-wide dynamic configs with kafka-configs.
 func brokersTool(s *stage) {
 	for _, entity := range [][]string{{"--entity-type", "brokers", "--entity-name", s.brokerID()}, {"--entity-type", "brokers", "--entity-default"}} {
 		configs := func(args ...string) string {
 			return s.mustTool("kafka.admin.ConfigCommand", append(entity, args...)...)
 		}
-		configs("--alter", "--add-config", "log.retention.bytes=987654321012") // which nobody else here comes near
+		configs("--alter", "--add-config", "log.retention.bytes=987654321012") // large enough not to affect other scenarios
 		s.matches("altered", configs("--describe"), `^  log\.retention\.bytes=987654321012 sensitive=false synonyms=\{DYNAMIC_(DEFAULT_)?BROKER_CONFIG:log\.retention\.bytes=987654321012`)
 		configs("--alter", "--delete-config", "log.retention.bytes")
 		s.lacks("deleted", configs("--describe"), "log.retention.bytes")
 		r := s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "log.retention.bytes=much")...)
 		s.equal("exit code of a bad value", r.code, 1)
 		r = s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "node.id=7")...)
-		s.equal("exit code of what is read at a start", r.code, 1)
+		s.equal("exit code for a read-only config", r.code, 1)
 	}
 }
 

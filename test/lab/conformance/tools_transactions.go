@@ -15,7 +15,7 @@ import (
 
 const transactionsCommand = "TransactionsCommand"
 
-// leaveTransactions has clients write to both partitions of a topic, each in a transaction, and go away.
+// leaveTransactions opens one transaction per id on both partitions of a topic and abandons it.
 func leaveTransactions(s *stage, address, topic string, timeout time.Duration, ids ...string) {
 	for _, id := range ids {
 		c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -27,17 +27,17 @@ func leaveTransactions(s *stage, address, topic string, timeout time.Duration, i
 	}
 }
 
-// transactionsTool looks at a transaction whose producer has gone, and at one that has ended.
+// transactionsTool inspects an abandoned transaction with kafka-transactions.
 func transactionsTool(s *stage) {
 	topic, id := s.newTopic("orders", 2), s.own("payments")
 	leaveTransactions(s, s.runner.kafka, topic, 10*time.Minute, id)
 	s.matches("the list", s.mustTool(transactionsCommand, "list"), `^`+id+`\s+\d+\s+\d+\s+Ongoing`)
 	s.matches("the description", s.mustTool(transactionsCommand, "describe", "--transactional-id", id), `\sOngoing\s.*`+topic+`-[01],`+topic+`-[01]`)
 	s.matches("the producers", s.mustTool(transactionsCommand, "describe-producers", "--topic", topic, "--partition", "1"), `^\d+\s+\d+\s+-?\d+\s+0\s+\d+\s+0\s*$`)
-	s.equal("what hangs while the coordinator knows it", hanging(s, s.runner.kafka, topic), []string(nil))
+	s.equal("hanging transactions while the coordinator has their state", hanging(s, s.runner.kafka, topic), []string(nil))
 }
 
-// hanging lists the transactions of a topic that the tool takes for hanging: partition and first offset.
+// hanging returns the partition and first offset of each transaction that the tool reports as hanging.
 func hanging(s *stage, address, topic string) (found []string) {
 	out := s.toolAt(address, transactionsCommand, "find-hanging", "--topic", topic, "--max-transaction-timeout", "0")
 	for line := range strings.Lines(out) {
@@ -48,13 +48,13 @@ func hanging(s *stage, address, topic string) (found []string) {
 	return found
 }
 
-// toolAt is mustTool for another broker.
+// toolAt is like mustTool, for another broker.
 func (s *stage) toolAt(address, class string, args ...string) string {
 	return s.must("", "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", address), args...)...).stdout
 }
 
-// hangingTransactions has a node lose what one of its shards knows, as when a part of a data directory is replaced by an older copy. Transactions that
-// were coordinated there are open in the other shard, and nobody knows them. Kafka's tool finds and ends them.
+// hangingTransactions replaces one shard's directory with an older copy. Transactions that it coordinated remain open
+// on the other shard, unknown to any coordinator. kafka-transactions must find and abort them.
 func hangingTransactions(s *stage) {
 	options := node.Options{Binary: s.runner.binary, DataDir: filepath.Join(s.dir, "node"), Args: []string{"--shards-per-node=2"}}
 	start := func(o node.Options) *node.Node {
@@ -74,16 +74,16 @@ func hangingTransactions(s *stage) {
 
 	n = start(n.Again())
 	var ids []string
-	for i := range 16 { // half of them belong to either shard
+	for i := range 16 { // each shard coordinates half of them
 		ids = append(ids, fmt.Sprint("payments-", i))
 	}
 	leaveTransactions(s, n.Kafka, topic, 5*time.Second, ids...)
 	n.Kill()
-	s.check(os.RemoveAll(shard), "lose a shard")
-	s.check(os.Rename(old, shard), "bring the old shard back")
+	s.check(os.RemoveAll(shard), "delete a shard")
+	s.check(os.Rename(old, shard), "restore the old shard")
 
 	n = start(n.Again())
-	s.until("the transactions that are known have ended", func() bool {
+	s.until("the known transactions have completed", func() bool {
 		listed, err := admin.ListTransactions(s.ctx, nil, []string{"Ongoing", "PrepareAbort"})
 		return err == nil && len(listed) == 0
 	})
@@ -95,9 +95,9 @@ func hangingTransactions(s *stage) {
 		partition, offset, _ := strings.Cut(at, " ")
 		s.toolAt(n.Kafka, transactionsCommand, "abort", "--topic", topic, "--partition", partition, "--start-offset", offset)
 	}
-	s.equal("what hangs when all were aborted", hanging(s, n.Kafka, topic), []string(nil))
+	s.equal("hanging transactions after aborting all", hanging(s, n.Kafka, topic), []string(nil))
 	ends, err := admin.ListEndOffsets(s.ctx, topic)
-	s.check(err, "the ends of %s", topic)
+	s.check(err, "list end offsets of %s", topic)
 	committed, err := admin.ListCommittedOffsets(s.ctx, topic)
 	s.check(err, "the last stable offsets of %s", topic)
 	ends.Each(func(o kadm.ListedOffset) {

@@ -1,6 +1,6 @@
 package conformance
 
-// usersTool gives a user passwords, one mechanism in each request, as Kafka takes them.
+// usersTool sets a user's SCRAM credentials, one mechanism per request, as Kafka requires.
 func usersTool(s *stage) {
 	user := s.own("user")
 	entity := []string{"--entity-type", "users", "--entity-name", user}
@@ -21,7 +21,7 @@ func usersTool(s *stage) {
 
 	must("--alter", "--delete-config", "SCRAM-SHA-256")
 	s.matches("the user", must("--describe"), "^SCRAM credential configs for user-principal '"+user+"' are SCRAM-SHA-512=iterations=4096$")
-	s.holds("what is gone", configs("--alter", "--delete-config", "SCRAM-SHA-256").all(), "ResourceNotFoundException")
+	s.holds("deleted credential", configs("--alter", "--delete-config", "SCRAM-SHA-256").all(), "ResourceNotFoundException")
 	must("--alter", "--delete-config", "SCRAM-SHA-512")
 	s.lacks("nobody", must("--describe"), "SCRAM-SHA")
 }

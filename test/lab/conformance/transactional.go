@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A copier lets a client copy records between topics in transactions, as copiesInTransactions says, and tells which errors it got.
+// A copier copies records between topics in transactions, as described at copiesInTransactions, and returns the
+// client's errors.
 type copier func(s *stage, from, to, group string) findings
 
 func transactionScenarios() []scenario {
@@ -30,10 +31,11 @@ func transactionScenarios() []scenario {
 	}
 }
 
-// copiesInTransactions is the same story for every client. Of four records, one transaction copies two and commits the group's offset with
-// them, and the next one copies the others and is aborted. Then a second producer of the same id starts while the first has written
-// "fenced" and not committed; it commits "second". Last, a producer writes "late" until its transaction takes too long, and one that
-// takes its place commits "after". fenced and late are the errors that the two unlucky producers get.
+// copiesInTransactions runs the same steps for every client. Of four records, one transaction copies two and commits
+// the group's offset, and the next copies the rest and aborts. A second producer with the same transactional id then
+// starts while the first has an uncommitted "fenced" record, and commits "second". Finally, a producer writes "late"
+// until its transaction times out, and its replacement commits "after". fenced and late are the errors expected by the
+// fenced and the timed-out producer.
 func copiesInTransactions(copies copier, fenced, late string) func(*stage) {
 	return func(s *stage) {
 		from, to, group := s.newTopic("from", 1), s.newTopic("to", 2), s.own("group")
@@ -44,23 +46,23 @@ func copiesInTransactions(copies copier, fenced, late string) func(*stage) {
 		s.write(s.runner.kafka, records...)
 		s.expect(copies(s, from, to, group), "fenced", fenced, "late", late)
 		s.equal("the group's offsets", s.offsets(group), map[string]int64{from + "/0": 2})
-		s.holdsValues("what is committed", to, kgo.ReadCommitted(), [2][]string{{"0", "second", "after"}, {"1", "second", "after"}})
+		s.holdsValues("committed records", to, kgo.ReadCommitted(), [2][]string{{"0", "second", "after"}, {"1", "second", "after"}})
 		everything := s.follow(to, kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
-		s.becomes("all that was written", [2][]string{{"0", "2", "fenced", "second", "late", "after"}, {"1", "3", "fenced", "second", "late", "after"}},
+		s.becomes("all records", [2][]string{{"0", "2", "fenced", "second", "late", "after"}, {"1", "3", "fenced", "second", "late", "after"}},
 			func() (any, error) {
 				var got [2][]string
 				for _, r := range everything() {
 					got[r.Partition] = append(got[r.Partition], string(r.Value))
 				}
 				for i := range got {
-					got[i] = slices.Compact(got[i]) // nobody knows how many are late
+					got[i] = slices.Compact(got[i]) // the number of "late" records varies
 				}
 				return got, nil
 			})
 	}
 }
 
-// pace is how often a producer writes that is to take too long.
+// pace is the write interval of the producer whose transaction must time out.
 const pace = 100 * time.Millisecond
 
 func copyFranz(s *stage, from, to, group string) findings {
@@ -93,7 +95,7 @@ func copyFranz(s *stage, from, to, group string) findings {
 		s.equal("franz-go has committed", committed, bool(commit))
 		s.check(first.Begin(), "franz-go begins again")
 	}
-	s.check(put(first.Client(), "fenced"), "franz-go writes what is fenced")
+	s.check(put(first.Client(), "fenced"), "franz-go writes before being fenced")
 	second := begin(group, time.Minute)
 	s.check(put(second, "second"), "franz-go's second producer writes")
 	s.check(second.EndTransaction(s.ctx, kgo.TryCommit), "franz-go's second producer commits")
@@ -108,12 +110,12 @@ func copyFranz(s *stage, from, to, group string) findings {
 	}
 	found["late"] = franzError(err)
 	after := begin(group+"-late", time.Minute)
-	s.check(put(after, "after"), "franz-go writes after it was late")
-	s.check(after.EndTransaction(s.ctx, kgo.TryCommit), "franz-go commits after it was late")
+	s.check(put(after, "after"), "franz-go writes after the timeout")
+	s.check(after.EndTransaction(s.ctx, kgo.TryCommit), "franz-go commits after the timeout")
 	return found
 }
 
-// franzError is the protocol's name of an error, if it has one.
+// franzError returns the Kafka protocol name of an error, if it has one.
 func franzError(err error) string {
 	if known := (*kerr.Error)(nil); errors.As(err, &known) {
 		return known.Message
@@ -129,7 +131,7 @@ func copySarama(s *stage, from, to, group string) findings {
 		config.Producer.Transaction.ID, config.Producer.Transaction.Timeout = id, timeout
 		producer, err := sarama.NewSyncProducer([]string{s.runner.kafka}, config)
 		s.check(err, "sarama's producer")
-		s.atEnd(func() { _ = producer.Close() }) // some end with an error that was seen before
+		s.atEnd(func() { _ = producer.Close() }) // some producers repeat an error that was already checked
 		s.check(producer.BeginTxn(), "sarama begins")
 		return producer
 	}
@@ -148,11 +150,11 @@ func copySarama(s *stage, from, to, group string) findings {
 	s.check(first.AddOffsetsToTxn(offset(2), group), "sarama adds offsets")
 	s.check(first.CommitTxn(), "sarama commits")
 	s.check(first.BeginTxn(), "sarama begins again")
-	s.check(put(first, "2", "3"), "sarama writes what it aborts")
+	s.check(put(first, "2", "3"), "sarama writes records to abort")
 	s.check(first.AddOffsetsToTxn(offset(4), group), "sarama adds offsets that it aborts")
 	s.check(first.AbortTxn(), "sarama aborts")
 	s.check(first.BeginTxn(), "sarama begins a third time")
-	s.check(put(first, "fenced", "fenced"), "sarama writes what is fenced")
+	s.check(put(first, "fenced", "fenced"), "sarama writes before being fenced")
 	second := open(group, time.Minute)
 	s.check(put(second, "second", "second"), "sarama's second producer writes")
 	s.check(second.CommitTxn(), "sarama's second producer commits")
@@ -166,12 +168,12 @@ func copySarama(s *stage, from, to, group string) findings {
 	}
 	found["late"] = saramaError(err)
 	after := open(group+"-late", time.Minute)
-	s.check(put(after, "after", "after"), "sarama writes after it was late")
-	s.check(after.CommitTxn(), "sarama commits after it was late")
+	s.check(put(after, "after", "after"), "sarama writes after the timeout")
+	s.check(after.CommitTxn(), "sarama commits after the timeout")
 	return found
 }
 
-// saramaError is the protocol's name of an error, if it has one.
+// saramaError returns the Kafka protocol name of an error, if it has one.
 func saramaError(err error) string {
 	if messages := (sarama.ProducerErrors)(nil); errors.As(err, &messages) {
 		err = messages[0].Err

@@ -6,10 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// springTransactions is how many transactions Spring begins. It aborts every third.
+// springTransactions is the number of transactions that Spring begins. It aborts every third.
 const springTransactions = 9
 
-// springInTransaction has Spring's KafkaTemplate write to two partitions in each transaction. Some of them end by an exception.
+// springInTransaction writes to two partitions per transaction with Spring's KafkaTemplate. An exception aborts some
+// transactions.
 func springInTransaction(s *stage) {
 	topic := s.newTopic("orders", 2)
 	s.must("", "java", s.launcher(s.runner.programs.spring+":"+s.runner.home.Spring+"/*", "InTransaction", s.runner.kafka, topic, fmt.Sprint(springTransactions))...)
@@ -23,11 +24,11 @@ func springInTransaction(s *stage) {
 			}
 		}
 	}
-	s.holdsValues("what is committed", topic, kgo.ReadCommitted(), committed)
-	s.holdsValues("all that was written", topic, kgo.ReadUncommitted(), all)
+	s.holdsValues("committed records", topic, kgo.ReadCommitted(), committed)
+	s.holdsValues("all records", topic, kgo.ReadUncommitted(), all)
 }
 
-// holdsValues waits until a topic of two partitions shows these values to readers of an isolation level.
+// awaitValues waits until consumers with the isolation level see these values in a two-partition topic.
 func (s *stage) holdsValues(what, topic string, level kgo.IsolationLevel, want [2][]string) {
 	records := s.follow(topic, kgo.FetchIsolationLevel(level))
 	s.becomes(what, want, func() (any, error) {
@@ -39,10 +40,12 @@ func (s *stage) holdsValues(what, topic string, level kgo.IsolationLevel, want [
 	})
 }
 
-// flinkRecords is how many records Flink copies. It takes some seconds for them, so that it has several transactions.
+// flinkRecords is the number of records that Flink copies. Copying takes several seconds and so spans several
+// transactions.
 const flinkRecords = 1500
 
-// flinkExactlyOnce has Flink copy a topic. The job fails once in the midst of a transaction and goes on from its last checkpoint.
+// flinkExactlyOnce copies a topic with Flink. The job fails once during a transaction and resumes from its last
+// checkpoint.
 func flinkExactlyOnce(s *stage) {
 	from, to := s.newTopic("from", 1), s.newTopic("to", 1)
 	records := make([]*kgo.Record, flinkRecords)
@@ -59,5 +62,5 @@ func flinkExactlyOnce(s *stage) {
 		s.equal(fmt.Sprint("record ", i), string(r.Value), fmt.Sprint(i))
 	}
 	everything := s.follow(to)
-	s.becomes("that more was written than committed", true, func() (any, error) { return len(everything()) > flinkRecords, nil })
+	s.becomes("aborted records exist", true, func() (any, error) { return len(everything()) > flinkRecords, nil })
 }

@@ -4,24 +4,25 @@ import (
 	"slices"
 )
 
-// A verb of mqadmin, with the steps that show whether it does its work. Both clusters get the same steps and must fit the same patterns.
+// An adminCommand is an mqadmin command and the steps that verify it. Both clusters run the same steps and must match
+// the same patterns.
 type verb struct {
 	name        string
 	steps       []step
-	note        string // what differs with us, or what to use instead
+	note        string // how duolog differs, or the alternative to use
 	unserved    bool
-	apacheNeeds string // what Apache's cluster of this run lacks for it
+	apacheNeeds string // prerequisite that the Apache test cluster lacks
 }
 
-// verbs are all, in the order in which they run: later ones look at what earlier ones have done.
+// adminCommands lists all commands in execution order. Later commands depend on the effects of earlier ones.
 var verbs = slices.Concat(topicVerbs, messageVerbs, groupVerbs, brokerVerbs, accessVerbs, unservedVerbs, controllerVerbs)
 
-// Notes that several verbs have.
+// Notes shared by several commands.
 const (
 	ownSettings  = "shows the [settings of the node](configuration.md), also by RocketMQ's names"
-	retention    = "runs a round of retention, which frees commitlog and indexes together"
+	retention    = "runs a retention pass, which frees commitlog and indexes together"
 	noPasswords  = "shows no passwords"
-	noLiteTopics = "lite topics are not served: use an ordinary topic, and a tag in place of the lite topic's name"
+	noLiteTopics = "lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name"
 )
 
 var topicVerbs = []verb{
@@ -35,7 +36,7 @@ var topicVerbs = []verb{
 		do("updateTopicList -b $broker -f topics.json", "success"),
 		see("topicRoute -t listed", `"readQueueNums":2`),
 	}},
-	{name: "topicList", note: "Apache's internal topics, such as SCHEDULE_TOPIC_XXXX, don't exist", steps: []step{
+	{name: "topicList", note: "Apache's internal topics, such as SCHEDULE_TOPIC_XXXX, do not exist", steps: []step{
 		see("topicList", "^orders$", "^listed$"),
 	}},
 	{name: "topicClusterList", steps: []step{see("topicClusterList -t orders", "^DefaultCluster$")}},
@@ -52,7 +53,7 @@ var topicVerbs = []verb{
 		do("updateKvConfig -s ORDER_TOPIC_CONFIG -k listed -v broker-0:1", "success"),
 		see("updateOrderConf -t listed -m get", "broker-0:1"),
 	}},
-	{name: "updateNamesrvConfig", note: "takes the [settings of the node](configuration.md); of the name server's own keys, that is orderMessageEnable", steps: []step{
+	{name: "updateNamesrvConfig", note: "takes the [settings of the node](configuration.md); the only supported name server key is orderMessageEnable", steps: []step{
 		do("updateNamesrvConfig -k orderMessageEnable -v false", "success"),
 		see("topicRoute -t listed", "!broker-0:1"),
 		do("updateNamesrvConfig -k orderMessageEnable -v true", "success"),
@@ -97,7 +98,7 @@ var messageVerbs = []verb{
 	{name: "printMsg", steps: []step{see("printMsg -t orders -s sent", "BODY: by-hand", "!body-0")}},
 	{name: "printMsgByQueue", steps: []step{see("printMsgByQueue -t orders -a broker-0 -i 0 -p true -d true", "BODY: body-0", "BODY: by-hand")}},
 	{name: "consumeMessage", steps: []step{see("consumeMessage -t orders -b broker-0 -i 0 -o 2 -c 1", "BODY: body-2", "!body-1")}},
-	{name: "queryCq", note: "physical offsets are positions in the log, not numbers of bytes", steps: []step{
+	{name: "queryCq", note: "physical offsets are positions in the log, not byte offsets", steps: []step{
 		see("queryCq -b $broker -t orders -q 0 -i 0 -c 1", "max: 4, min: 0", "tagsCode=3433164"),
 	}},
 	{name: "sendMsgStatus", steps: []step{do("sendMsgStatus -b broker-0 -c 2", "SEND_OK")}},
@@ -106,7 +107,7 @@ var messageVerbs = []verb{
 }
 
 var groupVerbs = []verb{
-	{name: "updateSubGroup", note: "refuses `-i`, `-w` and attributes, which would have no effect", steps: []step{
+	{name: "updateSubGroup", note: "rejects `-i`, `-w` and attributes, which would have no effect", steps: []step{
 		do("updateSubGroup -c DefaultCluster -g spare -r 3", "success"),
 	}},
 	{name: "getConsumerConfig", steps: []step{see("getConsumerConfig -g spare", "retryMaxTimes *= +3")}},
@@ -114,7 +115,7 @@ var groupVerbs = []verb{
 		do("updateSubGroupList -b $broker -f groups.json", "success"),
 		see("getConsumerConfig -g audit", "retryMaxTimes *= +7"),
 	}},
-	{name: "setConsumeMode", note: "holds for the whole cluster, whichever broker is told", steps: []step{
+	{name: "setConsumeMode", note: "applies to the whole cluster, whichever broker receives it", steps: []step{
 		do("setConsumeMode -c DefaultCluster -t orders -g spare -m POP", "success"),
 	}},
 	{name: "consumerConnection", steps: []step{
@@ -123,7 +124,7 @@ var groupVerbs = []verb{
 	{name: "consumerStatus", steps: []step{see("consumerStatus -g billing -i $client", "#Consumer Offset#", "^orders +broker-0 +0 +4")}},
 	{name: "consumerProgress", steps: []step{see("consumerProgress -g billing", "^orders +broker-0 +0 +4 +4 +0")}},
 	{name: "brokerConsumeStats", steps: []step{see("brokerConsumeStats -b $broker", "^orders +billing +broker-0 +0 +4 +4 +0")}},
-	{name: "statsAll", note: "Kafka's clients count, too", steps: []step{see("statsAll -t orders", "^orders +billing +0 ")}},
+	{name: "statsAll", note: "includes Kafka clients", steps: []step{see("statsAll -t orders", "^orders +billing +0 ")}},
 	{name: "producerConnection", steps: []step{see("producerConnection -g shop -t orders", "JAVA +V5_5_0")}},
 	{name: "producer", steps: []step{see("producer -b $broker", `\(shop\).*JAVA`)}},
 	{name: "cloneGroupOffset", steps: []step{
@@ -144,7 +145,7 @@ var groupVerbs = []verb{
 		do("exportMetadata -b $broker -g -f $dir", "success"),
 		do("cat $dir/subscriptionGroup.json", `"audit"`, `!"spare"`),
 	}},
-	{name: "updateColdDataFlowCtrGroupConfig", note: "the threshold outlives a restart; see [cold data](consumers.md#cold-data)", steps: []step{
+	{name: "updateColdDataFlowCtrGroupConfig", note: "the threshold survives a restart; see [cold data](consumers.md#cold-data)", steps: []step{
 		do("updateColdDataFlowCtrGroupConfig -c DefaultCluster -g audit -v 4096", "success"),
 	}},
 	{name: "getColdDataFlowCtrInfo", steps: []step{see("getColdDataFlowCtrInfo -b $broker", `"audit":4096`, `"cgColdReadThreshold":3145728`)}},
@@ -155,7 +156,7 @@ var groupVerbs = []verb{
 }
 
 var brokerVerbs = []verb{
-	{name: "brokerStatus", note: "figures of thread pools are 0", steps: []step{
+	{name: "brokerStatus", note: "thread pool statistics are 0", steps: []step{
 		see("brokerStatus -b $broker", "msgPutTotalTodayNow *: [1-9]", `commitLogDiskRatio *: 0\.`),
 	}},
 	{name: "updateBrokerConfig", note: "takes the [settings of the node](configuration.md), also by RocketMQ's names", steps: []step{
@@ -164,7 +165,7 @@ var brokerVerbs = []verb{
 	{name: "getBrokerConfig", note: ownSettings, steps: []step{
 		see("getBrokerConfig -b $broker", "transactionCheckMax *= +9", "brokerName *= +broker-0"),
 	}},
-	{name: "setCommitLogReadAheadMode", note: "holds for all shards of the node, and outlives a restart", steps: []step{
+	{name: "setCommitLogReadAheadMode", note: "applies to all shards of the node, and survives a restart", steps: []step{
 		do("setCommitLogReadAheadMode -b $broker -m 1", "success, mode: 1"),
 		see("getBrokerConfig -b $broker", "dataReadAheadEnable *= +false"),
 	}},
@@ -215,7 +216,7 @@ var accessVerbs = []verb{
 		do("deleteUser -c DefaultCluster -u alice", "success"),
 		see("listUser -b $broker", "!alice"),
 	}},
-	{name: "copyUser", note: "copies from Apache's brokers; a node gives no passwords away, and all nodes of a cluster have the same users", steps: []step{
+	{name: "copyUser", note: "copies from Apache's brokers; duolog does not return passwords, and all nodes of a cluster have the same users", steps: []step{
 		do("createUser -b $source -u for-$name -p secret-of-a-guest", "success"),
 		do("copyUser -f $source -t $broker -u for-$name", "success"),
 		see("listUser -b $broker", "for-$name"),
@@ -268,7 +269,7 @@ var controllerVerbs = []verb{
 	{name: "getControllerMetaData", note: "shows the metadata quorum; `-a` is the address of any name server or broker", steps: []step{
 		see("getControllerMetaData -a $controller", `#ControllerLeaderAddress\t127`, `#Peer:\t\w+:127`),
 	}},
-	{name: "electMaster", note: "the replica becomes the preferred leader, too", apacheNeeds: "a fix: it elects, but mqadmin fails to parse its answer", steps: []step{
+	{name: "electMaster", note: "the replica becomes the preferred leader, too", apacheNeeds: "a fix: it elects, but mqadmin fails to parse the response", steps: []step{
 		do("electMaster -a $controller -c DefaultCluster -bn broker-0 -b 2", `#BrokerMasterAddr\t(?P<master>\S+)`),
 		see("topicRoute -t orders", `0"?:"$master"`),
 		see("printMsg -t orders", "BODY: by-hand"),
@@ -277,11 +278,11 @@ var controllerVerbs = []verb{
 		see("getSyncStateSet -a $controller -b broker-0", `#MasterBrokerId\t2`, `#MasterEpoch\t(?P<epoch>\d+)`),
 		see("getBrokerEpoch -b broker-0", "(?s)#Epoch.*epoch=$epoch,"),
 	}},
-	{name: "updateControllerConfig", note: "sets a [setting](configuration.md) on all nodes, such as auto.leader.rebalance.enable; the keys of Apache's controller are refused", steps: []step{
+	{name: "updateControllerConfig", note: "sets a [setting](configuration.md) on all nodes, such as auto.leader.rebalance.enable; the keys of Apache's controller are rejected", steps: []step{
 		do("updateControllerConfig -a $controller -k $controllerKey -v false", "success"),
 	}},
 	{name: "getControllerConfig", note: ownSettings, steps: []step{see("getControllerConfig -a $controller", "$controllerKey *= +false")}},
-	{name: "cleanBrokerMetadata", note: "another node takes the replica's place; a broker can't be removed as a whole", steps: []step{
+	{name: "cleanBrokerMetadata", note: "the replica moves to another node; a broker cannot be removed as a whole", steps: []step{
 		do("cleanBrokerMetadata -a $controller -c DefaultCluster -bn broker-0 -b 1 -l", "success"),
 		see("getSyncStateSet -a $controller -b broker-0", "!brokerId=1,"),
 	}},

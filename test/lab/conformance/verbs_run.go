@@ -17,14 +17,15 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// RunVerbs runs every verb of Apache's mqadmin against a cluster of ours and against Apache RocketMQ, and writes what they did into the manual.
+// RunMqadmin runs every mqadmin command against a duolog cluster and Apache RocketMQ, and writes the results to the
+// documentation.
 func RunVerbs(ctx context.Context, args []string) (err error) {
 	f := flag.NewFlagSet("mqadmin", flag.ExitOnError)
-	binary := f.String("binary", "bin/duolog", "the node's binary")
-	cache := f.String("cache", ".cache/conformance", "where Apache RocketMQ is installed")
-	page := f.String("page", "docs/mqadmin.md", "the page that gets the table")
-	logs := f.String("logs", "bin", "the folder that gets all that mqadmin prints, in a file for each cluster")
-	_ = f.Parse(args) // ends the program if it fails
+	binary := f.String("binary", "bin/duolog", "path to the duolog binary")
+	cache := f.String("cache", ".cache/conformance", "directory in which Apache RocketMQ is installed")
+	page := f.String("page", "docs/mqadmin.md", "documentation page to write the table to")
+	logs := f.String("logs", "bin", "directory for mqadmin's output, one file per cluster")
+	_ = f.Parse(args) // exits on error
 	home, err := clients.Install(ctx, clients.Servers, *cache, os.Stdout)
 	if err != nil {
 		return err
@@ -47,7 +48,7 @@ func RunVerbs(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = apache.Stop() }() // its data is thrown away, also if it has to be killed
+	defer func() { _ = apache.Stop() }() // the data is discarded, so a forced stop is harmless
 	nodes, err := startForVerbs(ctx, *binary, filepath.Join(dir, "duolog"))
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func RunVerbs(ctx context.Context, args []string) (err error) {
 	return writeVerbs(*page, results[0], results[1])
 }
 
-// startForVerbs starts four nodes, so that one can take the place of a replica.
+// startMqadminCluster starts four nodes, so that a replica can move to the spare node.
 func startForVerbs(ctx context.Context, binary, dir string) ([]*node.Node, error) {
 	key := filepath.Join(dir, "passwords.key")
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(key, []byte("the key of the run of mqadmin"), 0o600)); err != nil {
@@ -96,7 +97,7 @@ func startForVerbs(ctx context.Context, binary, dir string) ([]*node.Node, error
 	return node.StartAll(ctx, members)
 }
 
-// verbResult is how a verb's steps ended on one cluster.
+// commandResult is the outcome of a command's steps on one cluster.
 type verbResult struct {
 	output string // of the last step
 	err    error
@@ -127,7 +128,7 @@ func playVerbs(ctx context.Context, classPath string, vars map[string]string, lo
 		}
 	}
 	if slices.Sort(played); !slices.Equal(played, slices.Sorted(strings.FieldsSeq(known))) {
-		return nil, fmt.Errorf("the verbs that were run are not those of mqadmin: %v", strings.Fields(known))
+		return nil, fmt.Errorf("the tested commands differ from mqadmin's command list: %v", strings.Fields(known))
 	}
 	return results, ctx.Err()
 }

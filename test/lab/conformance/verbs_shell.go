@@ -14,22 +14,22 @@ import (
 	"time"
 )
 
-// A shell is one JVM that runs mqadmin's verbs against one cluster (programs/mqadmin).
+// A shell is one JVM that runs mqadmin commands against one cluster (programs/mqadmin).
 type shell struct {
 	in   io.Writer
 	out  *bufio.Reader
-	vars map[string]string // what $name stands for in steps
-	log  io.Writer         // gets all commands and their output
+	vars map[string]string // values of the $name variables in steps
+	log  io.Writer         // receives all commands and their output
 }
 
-// monitorLog has startMonitoring print what it reports.
+// monitorLog is a logback config that prints the reports of startMonitoring.
 const monitorLog = `<configuration>
 <appender name="out" class="org.apache.rocketmq.logging.ch.qos.logback.core.ConsoleAppender"><encoder><pattern>%m%n</pattern></encoder></appender>
 <logger name="org.apache.rocketmq.tools.monitor" level="INFO"><appender-ref ref="out"/></logger>
 <root level="OFF"/>
 </configuration>`
 
-// startShell starts one in the folder $dir, for the name server $namesrv. It ends with ctx.
+// startShell starts a shell in the directory $dir for the name server $namesrv. It is killed when ctx is done.
 func startShell(ctx context.Context, classPath string, vars map[string]string, log io.Writer) (*shell, error) {
 	dir := vars["dir"]
 	for name, content := range map[string]string{
@@ -61,7 +61,7 @@ func (s *shell) expand(text string) string {
 	return os.Expand(text, func(name string) string { return s.vars[name] })
 }
 
-// run returns what a command prints. "cat FILE" shows a file.
+// run returns a command's output. "cat FILE" prints a file.
 func (s *shell) run(line string) (output string, err error) {
 	defer func() { fmt.Fprintf(s.log, "$ %s\n%s\n", s.expand(line), output) }()
 	if name, ok := strings.CutPrefix(line, "cat "); ok {
@@ -75,20 +75,21 @@ func (s *shell) run(line string) (output string, err error) {
 	return strings.TrimSuffix(output, "\x00"), err
 }
 
-// A step is a command, and patterns for its output. One that begins with ! must not match. Named groups become variables.
+// A step is a command and patterns for its output. A pattern that begins with ! must not match. Named groups become
+// variables.
 type step struct {
 	line  string
 	want  []string
-	await bool // the command changes nothing, and is repeated until the cluster shows what is wanted
+	await bool // the command is read-only and is retried until its output matches
 }
 
 func do(line string, want ...string) step  { return step{line, want, false} }
 func see(line string, want ...string) step { return step{line, want, true} }
 
-// awaitLimit allows for a new JVM on a busy machine, and for the half minute after which clients report again.
+// awaitLimit allows for JVM startup on a busy machine and for the clients' 30 s heartbeat interval.
 const awaitLimit = 3 * time.Minute
 
-// play runs steps up to the first that fails, and returns the last output.
+// play runs steps until one fails and returns the last output.
 func (s *shell) play(steps []step) (output string, err error) {
 	for _, st := range steps {
 		for began := time.Now(); ; <-time.After(time.Second) {
@@ -106,7 +107,7 @@ func (s *shell) play(steps []step) (output string, err error) {
 	return output, nil
 }
 
-// judge says what is wrong with an output. The tool has no exit status: it prints exceptions.
+// verify checks a step's output. mqadmin has no exit status and prints exceptions instead.
 func (s *shell) judge(st step, output string) error {
 	want := st.want
 	if !slices.Contains(want, "Exception") {
@@ -117,7 +118,7 @@ func (s *shell) judge(st step, output string) error {
 		re := regexp.MustCompile("(?m)" + text)
 		match := re.FindStringSubmatch(output)
 		if (match == nil) != absent {
-			return fmt.Errorf("%s: the output does not fit %s", st.line, pattern)
+			return fmt.Errorf("%s: output does not match %s", st.line, pattern)
 		}
 		for i, value := range match {
 			s.vars[re.SubexpNames()[i]] = value

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// produceSarama makes the topic and writes to it by sarama's asynchronous, idempotent producer.
+// produceSarama creates the topic and writes to it with sarama's asynchronous, idempotent producer.
 func produceSarama(ctx context.Context, address string) error {
 	config := sarama.NewConfig()
 	config.ClientID = "demo-sarama"
@@ -19,14 +19,14 @@ func produceSarama(ctx context.Context, address string) error {
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Compression = sarama.CompressionLZ4
 	config.Producer.Idempotent = true
-	config.Net.MaxOpenRequests = 1 // what sarama demands of an idempotent producer
+	config.Net.MaxOpenRequests = 1 // required by sarama for idempotence
 	config.Producer.Return.Successes = true
 	config.Admin.Timeout = time.Minute // a busy machine is slow
 	client, err := sarama.NewClient([]string{address}, config)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = client.Close() }() // all was acknowledged by then
+	defer func() { _ = client.Close() }() // all records are already acknowledged
 	admin, err := sarama.NewClusterAdminFromClient(client)
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func saramaMessage(o order) *sarama.ProducerMessage {
 	return m
 }
 
-// produceFranz writes to the same topic by franz-go, whose producer is idempotent by default.
+// produceFranz writes to the same topic with franz-go, whose producer is idempotent by default.
 func produceFranz(ctx context.Context, address string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("demo-franz-go"),
 		kgo.DefaultProduceTopic(orders), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
@@ -125,7 +125,7 @@ func headerOf(r *kgo.Record, name string) string {
 	return ""
 }
 
-// checkEnds asks the broker how many records it holds: nothing was stored twice.
+// checkEnds checks the end offsets to verify that no record was stored twice.
 func checkEnds(ctx context.Context, address string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(address))
 	if err != nil {
@@ -142,7 +142,7 @@ func checkEnds(ctx context.Context, address string) error {
 	held := map[string]int64{}
 	ends.Each(func(o kadm.ListedOffset) { held[o.Topic] += o.Offset })
 	if held[orders] != saramaRecords+franzRecords || held[payments] != rocketmqMessages {
-		return fmt.Errorf("the broker holds %d records of %s and %d of %s, written were %d and %d",
+		return fmt.Errorf("broker has %d records in %s and %d in %s, want %d and %d",
 			held[orders], orders, held[payments], payments, saramaRecords+franzRecords, rocketmqMessages)
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// How much is written, and how long all of it may take.
+// Workload size and overall timeout.
 const (
 	saramaRecords    = 10_000
 	franzRecords     = 1_000
@@ -28,16 +28,16 @@ var (
 	payments = "payments"
 )
 
-// Run shows it.
+// Run runs the demo.
 func Run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("demo", flag.ExitOnError)
-	binary := f.String("binary", "bin/duolog", "the node's binary")
-	verbose := f.Bool("v", false, "show what the node logs")
+	binary := f.String("binary", "bin/duolog", "path to the duolog binary")
+	verbose := f.Bool("v", false, "print the node log")
 	var running node.Node
-	f.StringVar(&running.Kafka, "kafka", "", "Kafka address of a node that runs already; needs -rocketmq")
-	f.StringVar(&running.NameServer, "rocketmq", "", "its name server address")
-	suffix := f.String("suffix", "", "appended to the topics' and groups' names, so that one node can be shown twice")
-	_ = f.Parse(args) // ends the program if it fails
+	f.StringVar(&running.Kafka, "kafka", "", "Kafka address of a running node; requires -rocketmq")
+	f.StringVar(&running.NameServer, "rocketmq", "", "name server address of the running node")
+	suffix := f.String("suffix", "", "suffix for topic and group names, to run the demo twice against one node")
+	_ = f.Parse(args) // exits on error
 	orders, payments = orders+*suffix, payments+*suffix
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -60,7 +60,7 @@ func run(ctx context.Context, binary string, verbose bool) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that stays does no harm
+	defer func() { _ = os.RemoveAll(dir) }() // a leftover temporary directory is harmless
 	options := node.Options{Binary: binary, DataDir: dir}
 	if verbose {
 		options.Log = os.Stderr
@@ -77,7 +77,7 @@ func run(ctx context.Context, binary string, verbose bool) error {
 	return n.Stop()
 }
 
-// resolve gives the address in digits: rocketmq-client-go takes a name server by no other.
+// resolve returns the address with a numeric IP, which rocketmq-client-go requires for name servers.
 func resolve(ctx context.Context, address string) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -90,7 +90,7 @@ func resolve(ctx context.Context, address string) (string, error) {
 	return net.JoinHostPort(found[0].String(), port), nil
 }
 
-// converse lets the clients write and read.
+// runClients runs the producers and consumers.
 func converse(ctx context.Context, n *node.Node) error {
 	began := time.Now()
 	if err := produceSarama(ctx, n.Kafka); err != nil {

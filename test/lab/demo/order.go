@@ -10,13 +10,13 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// wantedTag is what the selective group subscribes to.
+// wantedTag is the tag that the filtering group subscribes to.
 const wantedTag = "paid"
 
 var tags = []string{"created", wantedTag, "shipped", "returned"}
 
-// An order is what one record says; everything in it follows from who wrote it and its number, so that a reader can tell
-// whether it got exactly what was written.
+// An order is the content of one record. It is derived from the producer and sequence number, so a consumer can verify
+// it.
 type order struct {
 	source string // the client that wrote it
 	number int
@@ -29,7 +29,7 @@ func (o order) body() []byte {
 	return fmt.Appendf(nil, `{"source":%q,"number":%d,"note":%q}`, o.source, o.number, strings.Repeat("grüße ", o.number%7))
 }
 
-// headers are the record's headers beside TAGS, in order.
+// headers returns the record's headers other than TAGS, in order.
 func (o order) headers() [][2]string {
 	return [][2]string{{"source", o.source}, {"number", strconv.Itoa(o.number)}, {"région", "华东"}}
 }
@@ -49,7 +49,7 @@ func parseKey(key string) (order, error) {
 	return o, nil
 }
 
-// check compares what arrived with what was written.
+// check compares a received record with the order.
 func (o order) check(body []byte, tag string, header func(name string) string) error {
 	if !bytes.Equal(body, o.body()) {
 		return fmt.Errorf("%s: body is %q, %q was written", o.key(), body, o.body())
@@ -65,15 +65,15 @@ func (o order) check(body []byte, tag string, header func(name string) string) e
 	return nil
 }
 
-// A reading is what one group has read, and what it should.
+// A groupTally tracks the records that one group has received and those it expects.
 type reading struct {
 	*history.Tally
 	group   string
 	wanted  func(order) bool
-	records []string // all that is wanted
+	records []string // keys of all expected records
 }
 
-// newReading expects every order of the sources that wanted accepts.
+// newGroupTally expects every order from sources that wanted accepts.
 func newReading(group string, sources map[string]int, wanted func(order) bool) *reading {
 	r := &reading{Tally: history.NewTally(), group: group, wanted: wanted}
 	for source, n := range sources {
@@ -86,14 +86,14 @@ func newReading(group string, sources map[string]int, wanted func(order) bool) *
 	return r
 }
 
-// take counts a record, if it is what was written. Otherwise the group has failed.
+// take verifies and counts a record. A mismatch fails the group.
 func (r *reading) take(key string, body []byte, tag string, header func(name string) string) error {
 	o, err := parseKey(key)
 	if err == nil {
 		err = o.check(body, tag, header)
 	}
 	if err == nil && !r.wanted(o) {
-		err = fmt.Errorf("%s is not for it", key)
+		err = fmt.Errorf("%s does not match the subscription", key)
 	}
 	if err != nil {
 		r.Fail(err)
@@ -103,7 +103,7 @@ func (r *reading) take(key string, body []byte, tag string, header func(name str
 	return nil
 }
 
-// result is nil if everything has arrived once and nothing else.
+// result returns nil if exactly the expected records arrived, once each.
 func (r *reading) result() error {
 	if err := r.Check(1, slices.Values(r.records)); err != nil {
 		return fmt.Errorf("group %s: %w", r.group, err)

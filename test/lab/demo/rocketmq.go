@@ -12,14 +12,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// senders are the goroutines that send synchronously, each one message after the other.
+// senders is the number of goroutines that send synchronously.
 const senders = 16
 
-// settle is how long the groups keep listening after everything has arrived, to notice what arrives twice.
+// settle is how long the groups keep consuming after the last expected message, to detect duplicates.
 const settle = 200 * time.Millisecond
 
-// consumePush reads the Kafka clients' topic by two groups of push consumers, one of which wants a single tag. It
-// returns how many messages that one got.
+// consumePush reads the Kafka clients' topic with two groups of push consumers, one of which filters on a tag. It
+// returns the number of messages that the filtering group received.
 func consumePush(ctx context.Context, nameServer string) (kept int, err error) {
 	written := map[string]int{"sarama": saramaRecords, "franz": franzRecords}
 	billing := newReading("billing", written, func(o order) bool { return o.tag() == wantedTag })
@@ -32,7 +32,7 @@ func consumePush(ctx context.Context, nameServer string) (kept int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		defer func() { _ = c.Shutdown() }() // everything was counted
+		defer func() { _ = c.Shutdown() }() // all messages are already counted
 	}
 	for _, g := range groups {
 		if err := g.reading.Await(ctx, len(g.reading.records)); err != nil {
@@ -64,7 +64,7 @@ func startPush(nameServer string, r *reading, expression string) (rocketmq.PushC
 	selector := consumer.MessageSelector{Type: consumer.TAG, Expression: expression}
 	err = c.Subscribe(orders, selector, func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 		for _, m := range messages {
-			_ = r.take(m.GetKeys(), m.Body, m.GetTags(), m.GetProperty) // whoever waits for the group is told
+			_ = r.take(m.GetKeys(), m.Body, m.GetTags(), m.GetProperty) // the tally reports the error to the waiting goroutine
 		}
 		return consumer.ConsumeSuccess, nil
 	})
@@ -74,12 +74,12 @@ func startPush(nameServer string, r *reading, expression string) (rocketmq.PushC
 	return c, c.Start()
 }
 
-// produceRocketMQ sends synchronously to a topic that the first message makes.
+// produceRocketMQ sends synchronously. The first message creates the topic.
 func produceRocketMQ(ctx context.Context, nameServer string) error {
 	p, err := rocketmq.NewProducer(
 		producer.WithGroupName("demo-producers"),
 		producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
-		producer.WithSendMsgTimeout(time.Minute), // a message that is sent again because the machine is busy would come twice
+		producer.WithSendMsgTimeout(time.Minute), // a retry after a timeout on a busy machine would create a duplicate
 	)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func produceRocketMQ(ctx context.Context, nameServer string) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
-	defer func() { _ = p.Shutdown() }() // all was acknowledged by then
+	defer func() { _ = p.Shutdown() }() // all messages are already acknowledged
 	var group errgroup.Group
 	for s := range senders {
 		group.Go(func() error {
@@ -112,7 +112,7 @@ func send(ctx context.Context, p rocketmq.Producer, o order) error {
 		return err
 	}
 	if result.Status != primitive.SendOK {
-		return fmt.Errorf("%s was answered with status %d", o.key(), result.Status)
+		return fmt.Errorf("send of %s returned status %d", o.key(), result.Status)
 	}
 	return nil
 }

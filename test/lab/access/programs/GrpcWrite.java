@@ -5,7 +5,7 @@ import org.apache.rocketmq.client.apis.ClientConfiguration;
 import org.apache.rocketmq.client.apis.ClientServiceProvider;
 import org.apache.rocketmq.client.apis.StaticSessionCredentialsProvider;
 
-/** Makes the tries on its standard input with RocketMQ's Java client for gRPC; ../clients.go says how. */
+/** Runs the attempts on standard input with RocketMQ's Java gRPC client. See ../clients.go for the format. */
 public class GrpcWrite {
     static final ClientServiceProvider provider = ClientServiceProvider.loadService();
     static final Pattern CODE = Pattern.compile("response-code=(\\d+)");
@@ -15,7 +15,7 @@ public class GrpcWrite {
             String[] t = line.split("\t");
             System.out.println("= " + write(args[0], t[0], t[1], t[2].equals("true"), t[4], t[5]));
         }
-        System.exit(0); // the clients' threads would keep the process
+        System.exit(0); // client threads would keep the process alive
     }
 
     static int write(String user, String message, String address, boolean tls, String secret, String topic) {

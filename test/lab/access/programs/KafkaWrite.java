@@ -22,7 +22,7 @@ import org.apache.kafka.common.security.oauthbearer.OAuthBearerToken;
 import org.apache.kafka.common.security.oauthbearer.OAuthBearerTokenCallback;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Makes the tries on its standard input with Kafka's Java client; ../clients.go says how. */
+/** Runs the attempts on standard input with Kafka's Java client. See ../clients.go for the format. */
 public class KafkaWrite {
     public static void main(String[] args) throws Exception {
         var pool = Executors.newFixedThreadPool(12);
@@ -57,7 +57,7 @@ public class KafkaWrite {
         return config;
     }
 
-    /** Describes the topic first: a producer waits for an unknown one until its time is over. */
+    /** Describes the topic first, because a producer waits for an unknown topic until it times out. */
     static int write(Map<String, Object> config, String topic, String message, int patience) throws InterruptedException {
         Admin admin = Admin.create(config);
         try {
@@ -76,7 +76,7 @@ public class KafkaWrite {
 
     record Token(String value, Set<String> scope, long lifetimeMs, String principalName, Long startTimeMs) implements OAuthBearerToken {}
 
-    /** Shows the password as a token, whatever it says of its end. */
+    /** Presents the password as a bearer token, regardless of its expiry. */
     public static class GivenToken implements AuthenticateCallbackHandler {
         Token token;
 

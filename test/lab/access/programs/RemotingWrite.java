@@ -5,7 +5,7 @@ import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.message.Message;
 
-/** Makes the tries on its standard input with RocketMQ's Java client, 4.9 or 5; ../clients.go says how. */
+/** Runs the attempts on standard input with RocketMQ's Java client, 4.9 or 5. See ../clients.go for the format. */
 public class RemotingWrite {
     public static void main(String[] args) throws Exception {
         System.setProperty("com.rocketmq.remoting.client.connect.timeout", "60000");
@@ -13,10 +13,10 @@ public class RemotingWrite {
             String[] t = line.split("\t");
             System.out.println("= " + write(args[0], t[0], t[1], t[2].equals("true"), t[4], t[5]));
         }
-        System.exit(0); // the clients' threads would keep the process
+        System.exit(0); // client threads would keep the process alive
     }
 
-    /** Asks for the route first: a send hides why it has got none. */
+    /** Queries the route first, because a send hides the cause of a failed route lookup. */
     static int write(String user, String message, String address, boolean tls, String secret, String topic) throws Exception {
         DefaultMQProducer producer = new DefaultMQProducer("producers", secret.isEmpty() ? null : new AclClientRPCHook(new SessionCredentials(user, secret)));
         producer.setNamesrvAddr(address);

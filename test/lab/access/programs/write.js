@@ -1,4 +1,4 @@
-// Makes the tries on its standard input with kafkajs; ../clients.go says how.
+// Runs the attempts on standard input with kafkajs. See ../clients.go for the format.
 const { readFileSync } = require('fs')
 const { Kafka, logLevel } = require('kafkajs')
 

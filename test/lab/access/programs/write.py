@@ -1,4 +1,4 @@
-"""Makes the tries on its standard input with librdkafka; ../clients.go says how."""
+"""Runs the attempts on standard input with librdkafka. See ../clients.go for the format."""
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from confluent_kafka import KafkaError, Producer
 
 USER, AUTHORITY = sys.argv[1:]
-# The client has codes of its own for these answers of a broker.
+# librdkafka maps these broker errors to its own codes.
 OWN = {KafkaError._AUTHENTICATION: KafkaError.SASL_AUTHENTICATION_FAILED, KafkaError._UNKNOWN_TOPIC: KafkaError.UNKNOWN_TOPIC_OR_PART}
 
 

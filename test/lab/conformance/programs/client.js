@@ -1,4 +1,4 @@
-// kafkajs as its users drive it. Arguments: VERB ADDRESS ...; records are lines of JSON; a finding is "=", name and value, by tabs.
+// Driver for kafkajs. Arguments: COMMAND ADDRESS ... Records are JSON lines. Each result is a tab-separated line: "=", name, value.
 'use strict'
 const fs = require('node:fs')
 const kafkajs = require('kafkajs')
@@ -10,7 +10,7 @@ const connect = (address, clientId = 'conformance-kafkajs') => new Kafka({ clien
 const say = (name, value) => console.log(['=', name, JSON.stringify(value ?? null)].join('\t'))
 const text = buffer => (buffer === null || buffer === undefined ? null : buffer.toString())
 
-// Writes what comes in, one batch per codec, and tells the base offsets.
+// Produces the input records, one batch per codec, and reports the base offsets.
 async function write(address) {
   const producer = connect(address).producer({ createPartitioner: Partitioners.DefaultPartitioner })
   await producer.connect()
@@ -30,7 +30,7 @@ async function write(address) {
   await producer.disconnect()
 }
 
-// Reads as a member of a group, whose name it has for an id, until it has count records; offsets are committed as they are on disconnect.
+// Consumes count records as a group member, using the group name as its id. Offsets are committed on disconnect.
 async function read(address, group, count, ...topics) {
   const consumer = connect(address, group).consumer({ groupId: group, sessionTimeout: 60000 })
   await consumer.connect()
@@ -53,7 +53,7 @@ async function read(address, group, count, ...topics) {
 
 const failure = async promise => promise.then(value => value, e => (e.errors || [e]).map(x => x.type || x.cause?.type || x.message))
 
-// Topics made, refused, described, deleted.
+// Creates, describes and deletes topics, including invalid requests.
 async function adminTopics(address, prefix) {
   const admin = connect(address).admin()
   await admin.connect()
@@ -73,7 +73,7 @@ async function adminTopics(address, prefix) {
   await admin.disconnect()
 }
 
-// Groups; the topic of that name has records, and the group has read them.
+// Tests group administration. The topic of the same name has records, and the group has consumed them.
 async function adminGroups(address, prefix) {
   const admin = connect(address).admin()
   await admin.connect()
@@ -92,7 +92,7 @@ async function adminGroups(address, prefix) {
   await admin.disconnect()
 }
 
-// Copies a topic in transactions: one is committed, one aborted, one producer is fenced, and one takes too long.
+// Copies a topic in transactions: one commits, one aborts, one producer is fenced, and one times out.
 async function transactions(address, from, to, group) {
   const open = async (transactionalId, transactionTimeout) => {
     const producer = connect(address).producer({ transactionalId, transactionTimeout, idempotent: true, maxInFlightRequests: 1,

@@ -1,4 +1,4 @@
-"""confluent-kafka as its users drive it. Arguments: VERB ADDRESS ...; records are lines of JSON; a finding is "=", name and value, separated by tabs."""
+"""Driver for confluent-kafka. Arguments: COMMAND ADDRESS ... Records are JSON lines. Each result is a tab-separated line: "=", name, value."""
 import json
 import sys
 import time
@@ -23,7 +23,7 @@ def show(m, headers):
 
 
 def write(address):
-    """Writes what comes in, idempotently where it is compressed, and shows each record as its delivery report has it."""
+    """Produces the input records, idempotently if compressed, and prints each record from its delivery report."""
     producers, failed = {}, []
 
     def delivered(headers):
@@ -43,7 +43,7 @@ def write(address):
 
 
 def read(address, group, count, strategy, *topics):
-    """Reads as a member of a group, whose name it has for an id, until it has count records, and commits."""
+    """Consumes count records as a group member, using the group name as its id, and commits."""
     consumer = Consumer({"bootstrap.servers": address, "client.id": group, "group.id": group,
                          "auto.offset.reset": "earliest", "enable.auto.commit": False,
                          "partition.assignment.strategy": strategy})
@@ -62,7 +62,7 @@ def read(address, group, count, strategy, *topics):
 
 
 def seek(address, topic):
-    """Assigned partitions: bounds, offsets by time, seek, pause, an offset out of range, a topic that is not there."""
+    """Tests assigned partitions: watermarks, offsets by time, seek, pause, an offset out of range and a missing topic."""
     consumer = Consumer({"bootstrap.servers": address, "group.id": topic, "enable.auto.commit": False,
                          "auto.offset.reset": "error", "allow.auto.create.topics": False})
     low, high = consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=TIMEOUT)
@@ -87,7 +87,7 @@ def seek(address, topic):
 
 
 def refuse(address, topic):
-    """What a broker refuses, by the names that librdkafka has for it."""
+    """Reports librdkafka's error names for rejected records."""
     failures = []
     producer = Producer({"bootstrap.servers": address, "message.timeout.ms": 120000, "message.max.bytes": 30_000_000})
     for value, partition in ((b"x" * 6_000_000, 0), (b"x", 99)):
@@ -111,7 +111,7 @@ def outcomes(futures):
 
 
 def admin_topics(address, prefix):
-    """Topics made, refused, described, deleted."""
+    """Creates, describes and deletes topics, including invalid requests."""
     admin = AdminClient({"bootstrap.servers": address})
     a, b = prefix + "-a", prefix + "-b"
     say("created", outcomes(admin.create_topics([NewTopic(a, 3, 1), NewTopic(b, 1, 1, config={"retention.ms": "60000"})])))
@@ -132,7 +132,7 @@ def admin_topics(address, prefix):
 
 
 def admin_groups(address, prefix):
-    """Groups listed, described, reset and deleted; the topic of that name has records and the group has read one."""
+    """Lists, describes, resets and deletes a group. The topic of the same name has records, and the group has consumed one."""
     admin = AdminClient({"bootstrap.servers": address})
     group = prefix
     listed = admin.list_consumer_groups().result(TIMEOUT)
@@ -149,7 +149,7 @@ def admin_groups(address, prefix):
 
 
 def transactions(address, source, target, group):
-    """Copies a topic in transactions: one is committed, one aborted, one producer is fenced, and one takes too long."""
+    """Copies a topic in transactions: one commits, one aborts, one producer is fenced, and one times out."""
     def begin(name, timeout):
         producer = Producer({"bootstrap.servers": address, "transactional.id": name, "transaction.timeout.ms": timeout})
         producer.init_transactions(TIMEOUT)
@@ -157,7 +157,7 @@ def transactions(address, source, target, group):
         return producer
 
     def put(producer, *values):
-        """Writes a value to each partition, and tells whether all was delivered."""
+        """Writes a value to each partition and returns whether all were delivered."""
         failures = []
         for partition, value in enumerate(values):
             producer.produce(target, value, partition=partition, on_delivery=lambda err, m: failures.append(err) if err else None)
@@ -196,7 +196,7 @@ def transactions(address, source, target, group):
         while put(late, "late", "late"):
             time.sleep(0.1)
     except KafkaException:
-        pass  # the commit tells why
+        pass  # the commit reports the error
     say("late", commit(late))
     after = begin(group + "-late", 60000)
     put(after, "after", "after")

@@ -1,4 +1,4 @@
-"""A stateful count by Quix Streams. Arguments: ADDRESS GROUP TOPIC STATE COUNT; it ends after COUNT records, and shows each key's new count."""
+"""A stateful count with Quix Streams. Arguments: ADDRESS GROUP TOPIC STATE COUNT. Exits after COUNT records and prints each key's new count."""
 import sys
 
 from quixstreams import Application

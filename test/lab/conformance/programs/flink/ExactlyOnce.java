@@ -12,8 +12,8 @@ import org.apache.flink.connector.kafka.source.enumerator.initializer.OffsetsIni
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
 /**
- * A job of Flink that copies a topic exactly once, and fails and restarts once on the way. Arguments: ADDRESS FROM TO. It ends when it has
- * copied what was there at its start.
+ * A Flink job that copies a topic exactly once, with one failure and restart. Arguments: ADDRESS FROM TO. It exits after
+ * copying the records that existed at its start.
  */
 public class ExactlyOnce {
     public static void main(String[] args) throws Exception {
@@ -38,9 +38,9 @@ public class ExactlyOnce {
         System.out.println("=\tfailures\t" + FailOnce.failures);
     }
 
-    /** Passes records on, slowly, and fails in the midst of a transaction after two others. */
+    /** Forwards records slowly and fails during the third transaction. */
     static class FailOnce implements MapFunction<String, String>, CheckpointListener {
-        static volatile int failures; // of the process: the job's own state starts anew
+        static volatile int failures; // static, because a restart resets the job's own state
         private transient int checkpoints;
         private transient int sinceThen;
 

@@ -25,14 +25,14 @@ import org.apache.rocketmq.client.apis.producer.Transaction;
 import org.apache.rocketmq.client.apis.producer.TransactionResolution;
 
 /**
- * RocketMQ 5's Java client for gRPC as its users drive it. Arguments: STORY ENDPOINT TOPIC GROUP; a finding is "=", name and JSON, separated by tabs. Client.py
- * and client.js beside it tell the same stories.
+ * Driver for the RocketMQ 5 Java gRPC client. Arguments: CASE ENDPOINT TOPIC GROUP. Each result is a tab-separated line:
+ * "=", name, JSON. client.py and client.js run the same test cases.
  */
 public class GrpcClient {
     static final ClientServiceProvider provider = ClientServiceProvider.loadService();
     static final PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
-    static final Duration SHORT = Duration.ofSeconds(10); // the shortest invisible time that the original takes
-    static final Duration LONG = Duration.ofHours(1); // longer than any story
+    static final Duration SHORT = Duration.ofSeconds(10); // Apache RocketMQ's minimum invisible time
+    static final Duration LONG = Duration.ofHours(1); // longer than any test case
 
     static String endpoint;
     static String topic;
@@ -55,7 +55,7 @@ public class GrpcClient {
             e.printStackTrace();
             System.exit(1);
         }
-        System.exit(0); // the clients' threads would keep the process
+        System.exit(0); // client threads would keep the process alive
     }
 
     static ClientConfiguration configuration() {
@@ -84,7 +84,7 @@ public class GrpcClient {
         return StandardCharsets.UTF_8.decode(m.getBody()).toString();
     }
 
-    /** Ten messages, with all that a message can have. */
+    /** Sends ten messages with tags, keys and properties. */
     static void sendTen() throws Exception {
         Producer producer = producer();
         for (int i = 0; i < 10; i++) {
@@ -102,7 +102,7 @@ public class GrpcClient {
         return all;
     }
 
-    /** Receives and acknowledges so many at least. */
+    /** Receives and acknowledges at least count messages. */
     static List<MessageView> take(SimpleConsumer consumer, int count) throws Exception {
         List<MessageView> all = new ArrayList<>();
         while (all.size() < count) {
@@ -135,7 +135,7 @@ public class GrpcClient {
         found("messages", seen);
     }
 
-    /** Of two messages that are not acknowledged, one comes again when its time is over. The other was given more. */
+    /** Of two unacknowledged messages, one is redelivered when its invisible time expires. The other's is extended. */
     static void returns() throws Exception {
         Producer producer = producer();
         SimpleConsumer consumer = consumer(FilterExpression.SUB_ALL);
@@ -211,7 +211,7 @@ public class GrpcClient {
         found("messages", seen);
     }
 
-    /** One message fails once, and one always. */
+    /** One message fails once, and another always fails. */
     static void push() throws Exception {
         List<String> seen = Collections.synchronizedList(new ArrayList<>());
         PushConsumer consumer = push(m -> {
@@ -224,7 +224,7 @@ public class GrpcClient {
         }
         until(() -> seen.size() >= 6);
         found("attempts", seen);
-        Thread.sleep(Long.MAX_VALUE); // until somebody ends this: it becomes a dead letter when somebody asks for more
+        Thread.sleep(Long.MAX_VALUE); // runs until killed: a later receive request dead-letters the message
         consumer.close();
     }
 
@@ -242,7 +242,7 @@ public class GrpcClient {
         }
     }
 
-    /** Tells a finding: a list, sorted. */
+    /** Prints a sorted list as a named result. */
     static void found(String name, Collection<String> values) {
         List<String> quoted = new ArrayList<>();
         synchronized (values) {

@@ -1,5 +1,5 @@
-// RocketMQ 5's Node.js client for gRPC as its users drive it; GrpcClient.java beside this tells the same stories and says what they are.
-// Arguments: STORY ENDPOINT TOPIC GROUP. A finding is "=", name and JSON, separated by tabs.
+// Driver for the RocketMQ 5 Node.js gRPC client. GrpcClient.java runs the same test cases and documents them.
+// Arguments: CASE ENDPOINT TOPIC GROUP. Each result is a tab-separated line: "=", name, JSON.
 const { ConsumeResult, FilterExpression, Producer, PushConsumer, SimpleConsumer } = require('rocketmq-client-nodejs')
 const { FilterType, TransactionResolution } = require('rocketmq-client-nodejs/proto/apache/rocketmq/v2/definition_pb')
 
@@ -33,7 +33,7 @@ async function receive(c, invisible) {
   return all
 }
 
-// take receives and acknowledges so many at least.
+// take receives and acknowledges at least count messages.
 async function take(c, count) {
   const all = []
   while (all.length < count) {
@@ -181,7 +181,7 @@ const stories = {
     }
     await all
     found('attempts', seen.map(m => `${m.body}, attempt ${m.attempt}`))
-    for (;;) await sleep(1000) // until somebody ends this: it becomes a dead letter when somebody asks for more
+    for (;;) await sleep(1000) // runs until killed: a later receive request dead-letters the message
   },
 }
 

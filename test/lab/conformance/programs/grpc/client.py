@@ -1,6 +1,6 @@
-"""RocketMQ 5's Python client for gRPC as its users drive it; GrpcClient.java beside this tells the same stories and says what they are.
+"""Driver for the RocketMQ 5 Python gRPC client. GrpcClient.java runs the same test cases and documents them.
 
-Arguments: STORY ENDPOINT TOPIC GROUP. A finding is "=", name and JSON, separated by tabs.
+Arguments: CASE ENDPOINT TOPIC GROUP. Each result is a tab-separated line: "=", name, JSON.
 """
 import json
 import os
@@ -30,7 +30,7 @@ def message(body, tag=None, keys=(), properties=None, message_group=None, due=No
     if tag:
         m.tag = tag
     for key in keys:
-        m.keys = key  # adds it
+        m.keys = key  # appends the key
     if message_group:
         m.message_group = message_group
     if due:
@@ -60,7 +60,7 @@ def receive(c, invisible):
 
 
 def take(c, count):
-    """Receives and acknowledges so many at least."""
+    """Receives and acknowledges at least count messages."""
     everything = []
     while len(everything) < count:
         for m in receive(c, LONG):
@@ -110,7 +110,7 @@ def returns():
 
 
 class Listener(MessageListener):
-    """Takes messages until it has had enough."""
+    """Collects the messages of a push consumer."""
 
     def __init__(self, enough, judge):
         self.lock, self.seen, self.enough, self.judge, self.done = threading.Lock(), [], enough, judge, threading.Event()
@@ -188,7 +188,7 @@ def push():
         p.send(message(body))
     listener.done.wait(240)
     found("attempts", [f"{m.body.decode()}, attempt {m.delivery_attempt}" for m in listener.seen])
-    while True:  # until somebody ends this: it becomes a dead letter when somebody asks for more
+    while True:  # runs until killed: a later receive request dead-letters the message
         time.sleep(1)
 
 
@@ -198,4 +198,4 @@ stories = {
 }
 stories[story]()
 sys.stdout.flush()
-os._exit(0)  # the clients' threads would keep the process
+os._exit(0)  # client threads would keep the process alive

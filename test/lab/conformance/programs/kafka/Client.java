@@ -39,8 +39,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Apache Kafka's Java client as its users drive it. Arguments: VERB ADDRESS ...; records are lines of JSON; a finding is
- * "=", name and value, separated by tabs.
+ * Driver for Apache Kafka's Java client. Arguments: COMMAND ADDRESS ... Records are JSON lines. Each result is a
+ * tab-separated line: "=", name, value.
  */
 public class Client {
     static final ObjectMapper JSON = new ObjectMapper();
@@ -76,7 +76,7 @@ public class Client {
         return p;
     }
 
-    /** Writes what comes in, with acks=1 where it is not compressed, and shows each record as its future has it. */
+    /** Produces the input records, with acks=1 if uncompressed, and prints each record with its acknowledged metadata. */
     static void write(String address) throws Exception {
         Map<String, KafkaProducer<String, String>> producers = new TreeMap<>();
         List<ObjectNode> records = new ArrayList<>();
@@ -128,10 +128,10 @@ public class Client {
         return new KafkaConsumer<>(p, new StringDeserializer(), new StringDeserializer());
     }
 
-    /** GROUP COUNT ASSIGNOR INSTANCE TOPIC...: reads as a member of a group until it has count records, and commits. */
+    /** GROUP COUNT ASSIGNOR INSTANCE TOPIC...: consumes COUNT records as a group member and commits. */
     static void read(String address, String[] args) {
         Properties p = base(address);
-        p.remove("client.id"); // the client chooses one after its group
+        p.remove("client.id"); // the client derives an id from its group
         p.put("group.id", args[0]);
         p.put("auto.offset.reset", "earliest");
         p.put("enable.auto.commit", "false");
@@ -156,7 +156,7 @@ public class Client {
         }
     }
 
-    /** Assigned partitions: bounds, offsets by time, seek, pause, commits with metadata, an offset out of range. */
+    /** Tests assigned partitions: start and end offsets, offsets by time, seek, pause, commit metadata, an offset out of range. */
     static void seek(String address, String topic) throws Exception {
         Properties p = base(address);
         p.put("group.id", topic);
@@ -204,12 +204,12 @@ public class Client {
         return List.of("nothing");
     }
 
-    /** What a broker refuses, by the names of the exceptions. */
+    /** Reports the exception names for rejected records. */
     static void refuse(String address, String topic) throws Exception {
         Properties p = base(address);
         p.put("max.request.size", "30000000");
         p.put("buffer.memory", "60000000");
-        p.put("max.block.ms", "15000"); // for so long it looks for the partition that is not there
+        p.put("max.block.ms", "15000"); // limits the wait for the missing partition
         List<String> failures = new ArrayList<>();
         try (KafkaProducer<String, String> producer = new KafkaProducer<>(p, new StringSerializer(), new StringSerializer())) {
             failures.add(failure(producer.send(new ProducerRecord<>(topic, 0, null, "x".repeat(6_000_000)))));
@@ -236,7 +236,7 @@ public class Client {
         return found;
     }
 
-    /** Asks for the id under which the client's metrics are pushed, which is on by default. */
+    /** Requests the client instance id used for client metrics, which are enabled by default. */
     static void clientMetrics(String address, String topic) throws Exception {
         try (KafkaProducer<String, String> producer = producer(address, "none")) {
             producer.send(new ProducerRecord<>(topic, "x")).get();
@@ -247,7 +247,7 @@ public class Client {
         }
     }
 
-    /** Topics made, refused, described, deleted. */
+    /** Creates, describes and deletes topics, including invalid requests. */
     static void adminTopics(String address, String prefix) throws Exception {
         String a = prefix + "-a";
         try (Admin admin = Admin.create(base(address))) {

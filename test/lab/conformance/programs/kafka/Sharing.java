@@ -14,7 +14,7 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicIdPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
-/** Members of a share group (KIP-932), as their users write them. */
+/** Share group consumers (KIP-932). */
 final class Sharing {
     private Sharing() {}
 
@@ -25,7 +25,7 @@ final class Sharing {
         return new KafkaShareConsumer<>(p, new StringDeserializer(), new StringDeserializer());
     }
 
-    /** Gets records until it has so many; the next poll, or a commit, acknowledges what the last one has brought. */
+    /** Consumes the given number of records. The next poll or a commit acknowledges the records of the previous poll. */
     static void implicit(String address, String topic, String group, int count) {
         try (KafkaShareConsumer<String, String> consumer = consumer(address, group, "implicit")) {
             consumer.subscribe(List.of(topic));
@@ -43,7 +43,7 @@ final class Sharing {
         }
     }
 
-    /** One record each is released, rejected and renewed; all others are accepted. Tells in which order what came how often. */
+    /** Releases, rejects and renews one record each, and accepts the rest. Reports the delivery order and counts. */
     static void explicit(String address, String topic, String group, int count) throws Exception {
         List<String> again = new ArrayList<>();
         Set<String> first = new HashSet<>();
@@ -68,7 +68,7 @@ final class Sharing {
                         consumer.acknowledge(r, AcknowledgeType.ACCEPT);
                     }
                     if (!isNew && r.value().equals("renew")) {
-                        renewed = times == 1; // it is the same delivery
+                        renewed = times == 1; // a renewal does not increase the delivery count
                     } else if (!isNew) {
                         again.add(r.value() + " " + times);
                     }

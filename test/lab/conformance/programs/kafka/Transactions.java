@@ -14,7 +14,7 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Copies a topic in transactions: one is committed, one aborted, one producer is fenced, and one takes too long. */
+/** Copies a topic in transactions: one commits, one aborts, one producer is fenced, and one times out. */
 class Transactions {
     static void copy(String address, String from, String to, String group) throws Exception {
         Properties p = Client.base(address);
@@ -80,7 +80,7 @@ class Transactions {
                         consumer.groupMetadata());
             }
         }
-        producer.flush(); // an abort drops what was not sent yet
+        producer.flush(); // an abort drops unsent records
     }
 
     /** Writes a value to both partitions, and returns "ok" or the first error. */

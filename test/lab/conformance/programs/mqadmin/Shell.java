@@ -16,8 +16,8 @@ import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.tools.command.MQAdminStartup;
 
 /**
- * Runs mqadmin once for each line of its input, all in one JVM. Words are separated by tabs, and a zero byte ends each output. It has three
- * commands of its own: "verbs" lists those of mqadmin, "clients" starts some to look at, and "until PATTERN VERB ..." runs a verb that never ends.
+ * Runs mqadmin once per input line, all in one JVM. Arguments are tab-separated, and a zero byte ends each output. Built-in commands:
+ * "verbs" lists mqadmin's commands, "clients" starts clients to inspect, and "until PATTERN COMMAND ..." runs a command that never exits.
  */
 public class Shell extends MQAdminStartup {
     private static final ByteArrayOutputStream printed = new ByteArrayOutputStream();
@@ -31,11 +31,11 @@ public class Shell extends MQAdminStartup {
             out.print(run(line.split("\t")).replace('\0', ' ') + '\0');
             out.flush();
         });
-        Runtime.getRuntime().halt(0); // the clients' threads would keep the process
+        Runtime.getRuntime().halt(0); // client threads would keep the process alive
     }
 
     private static String run(String[] words) {
-        SUB_COMMANDS.clear(); // some keep a client that they have stopped
+        SUB_COMMANDS.clear(); // some commands keep a client that they have shut down
         try {
             switch (words[0]) {
                 case "verbs" -> {

@@ -29,10 +29,10 @@ import org.springframework.messaging.support.MessageBuilder;
 @ImportAutoConfiguration(RocketMQAutoConfiguration.class)
 @Import({Shop.Patient.class, Shop.All.class, Shop.ByTag.class, Shop.BySql.class, Shop.Prices.class})
 public class Shop {
-    /** How long anything may take on a busy machine, in ms. */
+    /** Timeout in ms, long enough for a busy machine. */
     static final int PATIENCE = 240_000;
 
-    /** The producer waits for 3 s for a route, and no property changes that. A JVM that has just begun may need longer. */
+    /** The producer's 3 s route timeout is not configurable, and a new JVM may need longer. */
     public static class Patient implements BeanPostProcessor {
         @Override
         public Object postProcessBeforeInitialization(Object bean, String name) {
@@ -52,7 +52,7 @@ public class Shop {
             consumer.setMqClientApiTimeout(PATIENCE);
         }
 
-        /** Returns so many different messages, in the order in which they came. */
+        /** Returns the given number of distinct messages, in arrival order. */
         Set<String> await(int count) throws InterruptedException {
             Set<String> all = new LinkedHashSet<>();
             while (all.size() < count) {
@@ -108,7 +108,7 @@ public class Shop {
             e.printStackTrace();
             Runtime.getRuntime().halt(1);
         }
-        Runtime.getRuntime().halt(0); // the clients' threads would keep the process
+        Runtime.getRuntime().halt(0); // client threads would keep the process alive
     }
 
     static void order(ApplicationContext context, String topic) throws Exception {

@@ -14,7 +14,7 @@ import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
-/** The plain round trip, with everything that a message carries. */
+/** Basic round trip with all message fields. */
 final class Basics {
     static Message message(String topic, int i) {
         Message m = new Message(topic, i % 2 == 0 ? "even" : "odd", "key-" + i, ("Wert-" + i + " 世界").getBytes(StandardCharsets.UTF_8));
@@ -22,7 +22,7 @@ final class Basics {
         return m;
     }
 
-    /** COUNT: sends half of the messages one by one and the rest in a batch, and tells the states. */
+    /** COUNT: sends half of the messages individually and the rest in a batch, and reports the send statuses. */
     static void send(Stage stage, String[] more) throws Exception {
         int count = Integer.parseInt(more[0]);
         DefaultMQProducer producer = stage.producer("producers");
@@ -52,7 +52,7 @@ final class Basics {
         Stage.out.println(o.toJSONString());
     }
 
-    /** COUNT TAGS: consumes by push, as a member of a group that begins at the beginning. */
+    /** COUNT TAGS: consumes with a push consumer from the first offset. */
     static void push(Stage stage, String[] more) throws Exception {
         DefaultMQPushConsumer consumer = stage.consumer(stage.group, stage.topic, more[1]);
         Stage.Inbox inbox = new Stage.Inbox();
@@ -66,7 +66,7 @@ final class Basics {
         consumer.shutdown();
     }
 
-    /** COUNT: consumes by the lite pull consumer. */
+    /** COUNT: consumes with the lite pull consumer. */
     static void litePull(Stage stage, String[] more) throws Exception {
         DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(stage.group);
         consumer.setNamesrvAddr(stage.nameServer);

@@ -20,7 +20,7 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
 
-/** Where consumers begin, how far they are, and what single pulls answer. */
+/** Tests start positions, consumer progress and single pulls. */
 final class Consuming {
     static DefaultMQPushConsumer start(DefaultMQPushConsumer consumer, Stage.Inbox inbox) throws Exception {
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
@@ -31,7 +31,7 @@ final class Consuming {
         return consumer;
     }
 
-    /** The answers to single pulls of one queue of ten messages, and offsets; then a consumer that seeks and commits. */
+    /** Reports single pull results and offsets for a queue of ten messages, then runs a consumer that seeks and commits. */
     static void pull(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
         MessageQueue queue = null;
@@ -53,7 +53,7 @@ final class Consuming {
         MessageQueue last = queue;
         Thread sender = new Thread(() -> {
             try {
-                Thread.sleep(300); // the pull waits by then, most likely; if not, its answer is the same
+                Thread.sleep(300); // the pull is probably waiting by then; if not, its response is the same
                 producer.send(stage.message("late"), last);
             } catch (Exception e) {
                 e.printStackTrace();
@@ -129,7 +129,7 @@ final class Consuming {
         }
     }
 
-    /** The enumeration lies in another package in each line, so the setter is looked up by name. */
+    /** The enum is in a different package in each client version, so the setter is called by reflection. */
     @SuppressWarnings({"unchecked", "rawtypes"})
     private static void broadcasting(DefaultMQPushConsumer consumer) throws Exception {
         for (Method m : DefaultMQPushConsumer.class.getMethods()) {
@@ -139,7 +139,7 @@ final class Consuming {
         }
     }
 
-    /** Where a group begins that is new to a young topic, whatever it prefers, and where it goes on. */
+    /** Checks where a new group starts on a recently created topic, for each ConsumeFromWhere value, and where an existing group resumes. */
     static void progress(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
         TreeMap<String, Map<String, Integer>> begun = new TreeMap<>();
@@ -165,7 +165,7 @@ final class Consuming {
         Stage.found("a known group", inbox.count(Stage::body));
     }
 
-    /** An operator sends a group back to the beginning while it consumes. */
+    /** Resets a group to the first offset while it is consuming. */
     static void reset(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
         Map<String, Integer> brokers = new TreeMap<>();
@@ -175,11 +175,11 @@ final class Consuming {
         Stage.Inbox inbox = new Stage.Inbox();
         start(stage.consumer(stage.group, stage.topic, "*"), inbox);
         inbox.await(8);
-        MQClientInstance client = producer.getDefaultMQProducerImpl().getMqClientFactory(); // the operator is somebody else
+        MQClientInstance client = producer.getDefaultMQProducerImpl().getMqClientFactory(); // the reset comes from a different client
         MQClientAPIImpl api = client.getMQClientAPIImpl();
         Set<Long> offsets = new TreeSet<>();
         int expected = 8;
-        for (Map.Entry<String, Integer> b : brokers.entrySet()) { // one by one: two at once block a client on two processors for a minute
+        for (Map.Entry<String, Integer> b : brokers.entrySet()) { // sequentially: two concurrent resets block a client on two CPUs for a minute
             String broker = client.findBrokerAddressInPublish(b.getKey());
             offsets.addAll(api.invokeBrokerToResetOffset(broker, stage.topic, stage.group, 0, true, 10_000).values());
             expected += b.getValue();

@@ -16,7 +16,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
 /** Consumers that fail. */
 final class Failing {
     /**
-     * HOW: one message fails once and another always; it ends as a dead letter. With "written" somebody else has written them.
+     * HOW: one message fails once, and another always fails and becomes a dead letter. With "written", another client has produced them.
      */
     static void retry(Stage stage, String[] more) throws Exception {
         makeKnown(stage);
@@ -51,8 +51,8 @@ final class Failing {
     }
 
     /**
-     * Lets the group be there once before: its clients ask for the route of its topic for retries when they start, and then every
-     * 30 s only.
+     * Registers the group in advance, because clients query the retry topic's route only at startup and then every
+     * 30 s.
      */
     static void makeKnown(Stage stage) throws Exception {
         String other = stage.group + "-before";
@@ -82,7 +82,7 @@ final class Failing {
         return dead.count(m -> Stage.body(m) + " of the topic: " + stage.topic.equals(m.getProperty(MessageConst.PROPERTY_RETRY_TOPIC)));
     }
 
-    /** One member in order; one message holds its queue up for a while, another one until it is a dead letter. */
+    /** Runs one orderly consumer. One message blocks its queue temporarily, and another until it is dead-lettered. */
     static void orderly(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
         for (int i = 0; i < 40; i++) {

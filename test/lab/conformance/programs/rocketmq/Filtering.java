@@ -13,11 +13,11 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
 
-/** Consumers that choose messages by their properties. */
+/** Consumers that filter messages by their properties. */
 final class Filtering {
     /**
-     * Arguments: the properties of each message, as a=1 b=2, then --, then expressions. Of each expression it tells which messages a
-     * pull of the queue finds. A push consumer and a lite pull consumer have the first one.
+     * Arguments: the properties of each message, as a=1 b=2, then --, then expressions. Reports the messages that a pull
+     * returns for each expression. A push consumer and a lite pull consumer subscribe with the first expression.
      */
     static void sql(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
@@ -39,8 +39,8 @@ final class Filtering {
         DefaultMQPullConsumer consumer = new DefaultMQPullConsumer(stage.group);
         consumer.setNamesrvAddr(stage.nameServer);
         consumer.start();
-        // The client learns a broker's version by its first heartbeat to it, and takes one without for too old. The method's result differs
-        // between the versions.
+        // The client learns a broker's version from its first heartbeat and treats an unknown version as too old. The method's return
+        // type differs between client versions.
         MQClientInstance client = consumer.getDefaultMQPullConsumerImpl().getRebalanceImpl().getmQClientFactory();
         client.updateTopicRouteInfoFromNameServer(stage.topic);
         client.getClass().getMethod("sendHeartbeatToAllBrokerWithLock").invoke(client);
@@ -93,7 +93,7 @@ final class Filtering {
         return bodies;
     }
 
-    /** The code with which a consumer is refused when it starts; 0 if it is not. */
+    /** Returns the error code with which a consumer fails to start, or 0 if it starts. */
     private static int refusal(Stage stage, String expression) throws Exception {
         DefaultMQPushConsumer consumer = stage.consumer(stage.group + "-wrong", stage.topic, "*");
         consumer.subscribe(stage.topic, MessageSelector.bySql(expression));

@@ -10,11 +10,11 @@ import org.apache.rocketmq.client.trace.TraceDataEncoder;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
-/** Looking messages up, and what clients note of their life. */
+/** Message queries and message traces. */
 final class Finding {
     private static final long EVER = Long.MAX_VALUE;
 
-    /** By key, by the client's id and by the broker's. */
+    /** Queries by key, by unique message id and by offset message id. */
     static void find(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
         SendResult sent = null;
@@ -37,11 +37,11 @@ final class Finding {
         try {
             return producer.queryMessage(topic, key, most, 0, EVER).getMessageList().size();
         } catch (MQClientException e) {
-            return 0; // that is how the client says that there is none
+            return 0; // the client throws if no message matches
         }
     }
 
-    /** Clients with the trace switched on write what happens to a message into the trace topic, where its id finds it. */
+    /** Clients with tracing enabled write events to the trace topic, where they are queried by message id. */
     static void trace(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.started(new DefaultMQProducer(stage.group + "-producers", null, true, null));
         SendResult sent = producer.send(stage.message("traced"));

@@ -11,13 +11,13 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageAccessor;
 import org.apache.rocketmq.common.message.MessageExt;
 
-/** Messages that are delivered later than they are sent. */
+/** Delayed messages. */
 final class Later {
-    /** TOLERANCE: each way to say when, and how many ms a message may come too early. */
+    /** TOLERANCE: uses each way of specifying the delivery time. A message may arrive up to TOLERANCE ms early. */
     static void delay(Stage stage, String[] more) throws Exception {
         long tolerance = Long.parseLong(more[0]);
         DefaultMQProducer producer = stage.producer("producers");
-        producer.send(stage.message("at once")); // makes the topic
+        producer.send(stage.message("at once")); // creates the topic
         Stage.Inbox inbox = new Stage.Inbox();
         Map<String, Long> came = Collections.synchronizedMap(new TreeMap<>());
         Consuming.start(stage.consumer(stage.group, stage.topic, "*"), new Stage.Inbox() {
@@ -52,11 +52,11 @@ final class Later {
         Stage.found("messages", inbox.count(Stage::body));
     }
 
-    /** What consumers learn from a message's properties of its way: after a delay, and after a failure to consume it. */
+    /** Reports the properties that consumers see after a delay and after a retry. */
     static void properties(Stage stage, String[] more) throws Exception {
         Failing.makeKnown(stage);
         DefaultMQProducer producer = stage.producer("producers");
-        producer.send(stage.message("at once")); // makes the topic
+        producer.send(stage.message("at once")); // creates the topic
         Map<String, String> seen = Collections.synchronizedMap(new TreeMap<>());
         Stage.Inbox inbox = new Stage.Inbox();
         DefaultMQPushConsumer consumer = stage.consumer(stage.group, stage.topic, "*");
@@ -78,7 +78,7 @@ final class Later {
         Stage.found("properties", seen);
     }
 
-    /** The properties that brokers set or change: those that are the same each time with their values. */
+    /** Returns the properties that brokers set or change. Values that vary between runs are omitted. */
     private static String way(Stage stage, MessageExt m) {
         StringBuilder way = new StringBuilder();
         new TreeMap<>(m.getProperties()).forEach((name, value) -> {
@@ -94,7 +94,7 @@ final class Later {
         return way.toString();
     }
 
-    /** A message that is taken back before its time; the newer line only, which is why its methods are looked up by name. */
+    /** Recalls a delayed message. Only the 5.x client supports this, so its methods are called by reflection. */
     static void recall(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
         producer.send(stage.message("at once"));

@@ -14,7 +14,7 @@ import org.apache.rocketmq.common.message.MessageExt;
 final class PopKinds {
     private static void pop(Stage stage, long invisible, MessageListenerConcurrently listener) throws Exception {
         DefaultMQPushConsumer consumer = stage.consumer(stage.group, stage.topic, "*");
-        DefaultMQPushConsumer.class.getMethod("setClientRebalance", boolean.class).invoke(consumer, false); // older clients don't know it
+        DefaultMQPushConsumer.class.getMethod("setClientRebalance", boolean.class).invoke(consumer, false); // not available in older clients
         DefaultMQPushConsumer.class.getMethod("setPopInvisibleTime", long.class).invoke(consumer, invisible);
         consumer.registerMessageListener(listener);
         consumer.start();
@@ -28,7 +28,7 @@ final class PopKinds {
         }
     }
 
-    /** Tells all that it has got, after each message, until it is killed. */
+    /** After each message, reports all messages received so far. Runs until killed. */
     static void worker(Stage stage, String[] more) throws Exception {
         Stage.Inbox got = new Stage.Inbox();
         AtomicBoolean failed = new AtomicBoolean();
@@ -41,7 +41,7 @@ final class PopKinds {
         hang();
     }
 
-    /** Tells which messages came, and not how often: on a slow machine any may outlast its invisible time. */
+    /** Reports which messages arrived, but not how often: on a slow machine any invisible time may expire. */
     static void kinds(Stage stage, String[] more) throws Exception {
         Stage.Inbox got = new Stage.Inbox();
         AtomicBoolean early = new AtomicBoolean();
@@ -67,7 +67,7 @@ final class PopKinds {
             }
         });
         stage.started(producer).send(stage.message("lapses"));
-        // Brokers ask only producers that they know. The method returns another type in the older client, against which this is compiled.
+        // Brokers send transaction checks only to registered producers. The method's return type differs in the 4.9 client, which this is compiled against.
         var instance = producer.getDefaultMQProducerImpl().getmQClientFactory();
         instance.getClass().getMethod("sendHeartbeatToAllBrokerWithLock").invoke(instance);
         Message later = stage.message("later");

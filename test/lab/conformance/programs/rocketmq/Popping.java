@@ -5,9 +5,9 @@ import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.message.MessageExt;
 
-/** Consumers that pop, since somebody has set their group so. */
+/** Consumers of a group in POP mode. */
 final class Popping {
-    /** Gets so many messages, and fails the first time with those that are for all. */
+    /** Consumes the given number of messages and fails the first delivery of those that start with "for all". */
     static void popSome(Stage stage, String[] more) throws Exception {
         Stage.Inbox got = new Stage.Inbox();
         DefaultMQPushConsumer consumer = stage.consumer(stage.group, stage.topic, "*");
@@ -24,7 +24,7 @@ final class Popping {
         Stage.found("got", got.count(m -> Stage.body(m) + ", " + m.getReconsumeTimes() + " times before"));
     }
 
-    /** Two members share all queues. One message fails once, and one tag is nobody's. */
+    /** Two members share all queues. One message fails once, and one tag has no subscriber. */
     static void pop(Stage stage, String[] more) throws Exception {
         Stage.Inbox good = new Stage.Inbox();
         Stage.Inbox failed = new Stage.Inbox();
@@ -37,7 +37,7 @@ final class Popping {
             members[i] = stage.consumer(stage.group, stage.topic, "wanted");
             members[i].setInstanceName("member-" + i);
             members[i].setPullBatchSize(4);
-            DefaultMQPushConsumer.class.getMethod("setClientRebalance", boolean.class).invoke(members[i], false); // older clients don't know it
+            DefaultMQPushConsumer.class.getMethod("setClientRebalance", boolean.class).invoke(members[i], false); // not available in older clients
             DefaultMQPushConsumer.class.getMethod("setPopBatchNums", int.class).invoke(members[i], 4);
             members[i].registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
                 MessageExt m = messages.get(0);
@@ -57,7 +57,7 @@ final class Popping {
             members[i].start();
         }
         DefaultMQProducer producer = stage.producer("producers");
-        // A member may ask for its assignment only at its next rebalance, 20 s from now. All probes go to one queue, which both must share.
+        // A member may not query its assignment until its next rebalance, in 20 s. All probes go to one queue, which both must share.
         Stage.until("both members have had a message of one queue", () -> {
             var probe = stage.message("probe");
             probe.setTags("wanted");

@@ -2,8 +2,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * RocketMQ's Java client as its users drive it; the same sources for the lines 4.9 and 5. Arguments: STORY NAMESERVER TOPIC
- * GROUP ...; messages are lines of JSON; a finding is "=", name and value, separated by tabs.
+ * Driver for RocketMQ's Java client, versions 4.9 and 5. Arguments: CASE NAMESERVER TOPIC GROUP ...
+ * Messages are JSON lines. Each result is a tab-separated line: "=", name, value.
  */
 public class RocketClient {
     interface Story {
@@ -47,6 +47,6 @@ public class RocketClient {
             e.printStackTrace();
             System.exit(1);
         }
-        System.exit(0); // the clients' threads would keep the process
+        System.exit(0); // client threads would keep the process alive
     }
 }

@@ -21,11 +21,11 @@ import org.apache.rocketmq.client.utils.MessageUtil;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
-/** What producers can do. */
+/** Producer test cases. */
 final class Sending {
     static final String LONG = String.join("", java.util.Collections.nCopies(5000, "compressed by the client "));
 
-    /** Every way to send, and that all of it comes. */
+    /** Uses every send mode and checks that all messages arrive. */
     static void sends(Stage stage, String[] more) throws Exception {
         DefaultMQProducer producer = stage.producer("producers");
         ConcurrentSkipListSet<String> states = new ConcurrentSkipListSet<>();
@@ -61,7 +61,7 @@ final class Sending {
             states.add(producer.send(of(stage, "account " + i % 4, i), (queues, m, key) -> queues.get((int) key % queues.size()), i % 4)
                 .getSendStatus().name());
         }
-        for (String codec : Arrays.asList("ZLIB", "LZ4", "ZSTD")) { // the older line knows the first only
+        for (String codec : Arrays.asList("ZLIB", "LZ4", "ZSTD")) { // the 4.9 client supports only ZLIB
             System.setProperty("rocketmq.message.compressType", codec);
             Message m = new Message(stage.topic, (LONG + codec).getBytes(StandardCharsets.UTF_8));
             m.putUserProperty("kind", "long");
@@ -121,11 +121,11 @@ final class Sending {
         return inbox;
     }
 
-    /** A request that a consumer answers, and one that nobody answers. */
+    /** Sends one request that gets a reply and one that times out. */
     static void request(Stage stage, String[] more) throws Exception {
         DefaultMQProducer asking = stage.producer("asking");
         DefaultMQProducer answering = stage.producer("answering");
-        answering.send(stage.message("first")); // makes the topic; who asks tells brokers of itself when it finds a new one
+        answering.send(stage.message("first")); // creates the topic; the requester sends a heartbeat when it discovers a new route
         DefaultMQPushConsumer consumer = stage.consumer(stage.group, stage.topic, "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             for (MessageExt m : messages) {
@@ -150,7 +150,7 @@ final class Sending {
         }
     }
 
-    /** Transactions that are decided at once, and others about which the producer is asked. */
+    /** Covers transactions that are resolved immediately and those resolved by a transaction check. */
     static void transactions(Stage stage, String[] more) throws Exception {
         ConcurrentSkipListSet<String> asked = new ConcurrentSkipListSet<>();
         TransactionMQProducer producer = new TransactionMQProducer(stage.group + "-deciding");

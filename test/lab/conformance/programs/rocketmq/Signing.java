@@ -15,7 +15,7 @@ import org.apache.rocketmq.remoting.RPCHook;
 
 /** Clients that sign their requests. */
 final class Signing {
-    /** ACCESSKEY SECRETKEY CONSUMES: sends a message and tells what became of it, and consumes it if the third word is true. */
+    /** ACCESSKEY SECRETKEY CONSUMES: sends a message and reports the outcome, then consumes it if CONSUMES is true. */
     static void signed(Stage stage, String[] more) throws Exception {
         RPCHook hook = new AclClientRPCHook(new SessionCredentials(more[0], more[1]));
         DefaultMQProducer producer = new DefaultMQProducer(stage.group + "-producers", hook);
@@ -44,7 +44,7 @@ final class Signing {
         consumer.shutdown();
     }
 
-    /** The state, or the broker's code; a JVM that has just begun may find no route in time. */
+    /** Returns the send status or the broker's error code. The route lookup of a new JVM may time out. */
     private static String sent(DefaultMQProducer producer, Message message) throws Exception {
         for (long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60); ; ) {
             try {

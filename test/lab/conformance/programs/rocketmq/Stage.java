@@ -18,7 +18,7 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
 
-/** What the stories have in common: where the broker is, a topic and a group of their own, clients, and telling of findings. */
+/** State shared by the test cases: the broker address, a topic and a group, clients, and result reporting. */
 final class Stage {
     static final PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
 
@@ -32,7 +32,7 @@ final class Stage {
         this.group = group;
     }
 
-    /** Tells a finding; maps come sorted. */
+    /** Prints a named result. Maps are sorted. */
     static void found(String name, Object value) {
         out.println("=\t" + name + "\t" + JSON.toJSONString(value, SerializerFeature.MapSortField));
     }
@@ -43,10 +43,10 @@ final class Stage {
 
     <P extends DefaultMQProducer> P started(P producer) throws Exception {
         producer.setNamesrvAddr(nameServer);
-        producer.setSendMsgTimeout(60_000); // the originals are slow to warm up
+        producer.setSendMsgTimeout(60_000); // Apache RocketMQ is slow to warm up
         producer.setMqClientApiTimeout(60_000);
         producer.start();
-        // The client waits for 3 s for a route and then says that there is none: a JVM that has just begun may need longer for its first request.
+        // The client gives up on a route after 3 s, but the first request of a new JVM may take longer.
         until("the name server answers", () -> answers(producer));
         return producer;
     }
@@ -59,7 +59,7 @@ final class Stage {
         }
     }
 
-    /** A push consumer that begins at the beginning and is not started yet. */
+    /** Returns an unstarted push consumer that begins at the first offset. */
     DefaultMQPushConsumer consumer(String group, String topic, String tags) throws Exception {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
         consumer.setNamesrvAddr(nameServer);
@@ -91,7 +91,7 @@ final class Stage {
         }
     }
 
-    /** Waits until the consumer has noted that it is through with so many messages, and stops it: it then commits that. */
+    /** Waits until the consumer's offsets cover the given number of messages, then shuts it down, which commits them. */
     void stopAfter(DefaultMQPushConsumer consumer, int count) throws Exception {
         OffsetStore offsets = consumer.getDefaultMQPushConsumerImpl().getOffsetStore();
         until("the consumer is through", () -> {
@@ -104,7 +104,7 @@ final class Stage {
         consumer.shutdown();
     }
 
-    /** Messages that consumers got. */
+    /** Collects consumed messages. */
     static class Inbox {
         private final List<MessageExt> messages = new ArrayList<>();
 
@@ -121,7 +121,7 @@ final class Stage {
             return all();
         }
 
-        /** Counts them by what is asked of each. */
+        /** Counts the messages by the given key function. */
         synchronized Map<String, Integer> count(Function<MessageExt, Object> by) {
             Map<String, Integer> counts = new TreeMap<>();
             for (MessageExt m : messages) {

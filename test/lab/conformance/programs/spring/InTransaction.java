@@ -17,7 +17,7 @@ public class InTransaction {
                     transaction.send(args[1], 0, null, number + " first");
                     transaction.send(args[1], 1, null, number + " second");
                     if (number % 3 == 2) {
-                        transaction.flush(); // so that the broker has what is aborted
+                        transaction.flush(); // so that the aborted records reach the broker
                         throw new IllegalStateException("changed its mind");
                     }
                     return null;
