@@ -42,6 +42,14 @@ const PackOverhead = packs.Overhead
 // packed.
 func (l *Log) Settled() Index { return Index(l.seg().Limit()) }
 
+// HoldGeneration delays the installation of snapshots until release is called, and excludes other holders. A snapshot
+// brings its sender's segment numbers and starts a new generation, so a caller that decides by segment numbers must
+// hold the generation until it has acted, and must discard what it knows of other generations.
+func (l *Log) HoldGeneration() (generation int, release func()) {
+	l.switching.lock()
+	return l.files.Load().generation, l.switching.unlock
+}
+
 // Pack copies the live commands of a segment into a pack, so that Compact can delete the segment, or shrinks the
 // segment's existing pack. Reads find packed commands at their original locations.
 //

@@ -72,13 +72,12 @@ type Reclaimer struct {
 	cfg                Config
 	packs, packedBytes metrics.Counter
 
-	// round is held during a round and guards the rest. It is a channel because it is held across file operations,
-	// which take virtual time in a simulation.
-	round   chan struct{}
-	queues  map[uint64]message.Queue // by ID; loaded on first use in each round
-	dead    uint64                   // segments below it have no live data
-	segment uint64                   // the probe's segment; 0 if there is no probe
-	probe   probe
+	// The remaining fields are guarded by Log.HoldGeneration, and are valid for this generation only.
+	generation int
+	queues     map[uint64]message.Queue // by ID; loaded on first use in each round
+	dead       uint64                   // segments below it have no live data
+	segment    uint64                   // the probe's segment; 0 if there is no probe
+	probe      probe
 	// referred maps each segment with a sidecar to the lowest log index that its references point to.
 	referred map[uint64]uint64
 
@@ -90,7 +89,7 @@ type Reclaimer struct {
 // New returns a Reclaimer for a shard.
 func New(cfg Config) *Reclaimer {
 	return &Reclaimer{
-		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{}, round: make(chan struct{}, 1),
+		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{},
 		packs:       cfg.Metrics.Counter("duolog_core_packs_total", "Packs written or rewritten with the live data of segments."),
 		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total", "Bytes of batches that were copied into packs."),
 	}
@@ -98,11 +97,16 @@ func New(cfg Config) *Reclaimer {
 
 // begin starts a round and returns the function that ends it.
 func (r *Reclaimer) begin() (end func()) {
-	r.round <- struct{}{}
+	generation, release := r.cfg.Log.HoldGeneration()
+	if generation != r.generation {
+		r.generation, r.dead, r.segment = generation, 0, 0
+		clear(r.referred)
+		clear(r.surveys)
+	}
 	r.surveyShare = surveyShare
 	return func() {
 		r.queues = nil
-		<-r.round
+		release()
 	}
 }
 
