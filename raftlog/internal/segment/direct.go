@@ -4,7 +4,6 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -115,7 +114,7 @@ func (d *direct) append(pieces [][]byte, end int64) error {
 			if len(rest) == 0 {
 				rest, pieces = pieces[0], pieces[1:]
 			}
-			n := memory.CopyCold(blocks[at-from:], rest)
+			n := copy(blocks[at-from:], rest)
 			at, rest = at+int64(n), rest[n:]
 		}
 		clear(blocks[at-from:])

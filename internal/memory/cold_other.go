@@ -1,5 +1,0 @@
-//go:build !amd64
-
-package memory
-
-func copyPastCaches(dst, src []byte) { copy(dst, src) }
