@@ -116,12 +116,6 @@ var plainInJSON = func() (plain [256]bool) {
 
 // plainInJSONUntil returns the index of the next byte that is not plainInJSON, or len(s).
 func plainInJSONUntil(s string, i int) int {
-	for ; i+wordBytes <= len(s); i += wordBytes {
-		w := wordAt(s, i)
-		if found := w.below(' ') | w.equal('"') | w.equal('\\') | w.beyondASCII(); found != 0 {
-			return i + found.first()
-		}
-	}
 	for i < len(s) && plainInJSON[s[i]] {
 		i++
 	}

@@ -137,12 +137,6 @@ func (p *scanner) escaped(quote byte, start, end int) (string, error) {
 
 // plainUntil returns the index of the next quote or backslash, or len(s).
 func plainUntil(s string, i int, quote byte) int {
-	for ; i+wordBytes <= len(s); i += wordBytes {
-		w := wordAt(s, i)
-		if found := w.equal(quote) | w.equal('\\'); found != 0 {
-			return i + found.first()
-		}
-	}
 	for i < len(s) && s[i] != quote && s[i] != '\\' {
 		i++
 	}
