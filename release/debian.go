@@ -34,7 +34,6 @@ Maintainer: the authors of duolog <maintainers@duolog.invalid>
 Installed-Size: %d
 Section: net
 Priority: optional
-Homepage: https://github.com/duolog/duolog
 Description: message broker for Kafka clients and RocketMQ clients
  Clients of both write to and read from the same topics, each by its own
  protocol. One static binary with its command line tools.

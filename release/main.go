@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/duolog/duolog/internal/buildinfo"
 )
 
 // allPlatforms lists the release platforms.
@@ -35,7 +37,7 @@ func main() {
 	platforms := flag.String("platforms", allPlatforms, "comma-separated list of OS/ARCH")
 	imageOnly := flag.Bool("image", false, "build only the image")
 	try := flag.Bool("try", false, "build the package for this machine, install and test it in an empty root, then test importing package duolog")
-	flag.StringVar(&r.version, "version", "devel", "version that the binaries report")
+	flag.StringVar(&r.version, "version", buildinfo.Version, "version that the binaries report")
 	flag.StringVar(&r.to, "to", "bin/release", "output directory")
 	flag.StringVar(&r.image, "name", "duolog:latest", "image name")
 	flag.Parse()

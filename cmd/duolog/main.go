@@ -1,32 +1,24 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"strings"
 	"syscall"
-	_ "time/tzdata" // what TZ names, where the system has no files of zones, as in an image
+	_ "time/tzdata" // time zones for systems without zoneinfo files, such as the image
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/buildinfo"
 	"github.com/duolog/duolog/internal/text"
 )
 
-// version is set by the linker. A binary that go install made has the module's.
-var version string
-
-func init() {
-	if build, ok := debug.ReadBuildInfo(); version == "" && ok {
-		version = strings.Trim(build.Main.Version, "()") // "(devel)" where nobody knows
-	}
-	version = cmp.Or(version, "devel")
-}
+// version can be overridden by the linker.
+var version = buildinfo.Version
 
 // errUsage marks an invalid command line, as opposed to a failed command.
 var errUsage = admin.ErrUsage

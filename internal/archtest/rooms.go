@@ -24,7 +24,7 @@ var rooms = map[string][]string{
 	"raftlog":      {"internal"},
 	"protocol":     {"internal"},
 	"internal":     {},
-	"release":      {},                     // release packaging
+	"release":      {"internal/buildinfo"}, // release packaging
 	"examples":     {},                     // user code
 	".":            {"broker", "internal"}, // the root package, an embedded broker
 	"test":         append([]string{"cmd/duolog", "httpapi", "admin", "broker"}, everything...),
