@@ -13,13 +13,13 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// runCluster starts a cluster of three nodes on 127.0.0.1 and ends all of them with Ctrl-C.
+// runCluster runs a three-node cluster on 127.0.0.1 until Ctrl-C.
 func runCluster(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("cluster", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the nodes' binary")
-	data := f.String("data", "data/cluster", "directory for the nodes' data and logs; it stays")
-	verbose := f.Bool("v", false, "show what the nodes log")
-	_ = f.Parse(args) // ends the program if it fails
+	data := f.String("data", "data/cluster", "directory for the nodes' data and logs; not removed on exit")
+	verbose := f.Bool("v", false, "print the nodes' logs")
+	_ = f.Parse(args) // exits on error
 	members, err := clusterMembers(node.Options{Binary: *binary, DataDir: *data})
 	if err != nil {
 		return err
@@ -27,10 +27,10 @@ func runCluster(ctx context.Context, args []string) error {
 	return serveCluster(ctx, members, oneMore(members), *verbose, os.Stdout)
 }
 
-// clusterNodes is their number.
+// clusterNodes is the size of the cluster.
 const clusterNodes = 3
 
-// clusterMembers are the nodes on ports that one can remember.
+// clusterMembers returns the options of the nodes, with fixed ports that are easy to remember.
 func clusterMembers(o node.Options) ([]node.Options, error) {
 	var controllers []string
 	for i := range clusterNodes {
@@ -48,7 +48,7 @@ func listeners(i int) string {
 		9092+100*i, 10911+100*i, 9876+i, 8080+i, 9093+100*i)
 }
 
-// oneMore is how to start a node that joins the others.
+// extraNode returns the options of an additional node that joins the cluster.
 func oneMore(members []node.Options) node.Options {
 	last := members[len(members)-1]
 	last.DataDir, last.Listeners = filepath.Join(filepath.Dir(last.DataDir), fmt.Sprint("node-", len(members)+1)), listeners(len(members))
@@ -57,14 +57,14 @@ func oneMore(members []node.Options) node.Options {
 	return last
 }
 
-// serveCluster starts the members, and says how to start each again, and one more.
+// serveCluster starts the members and prints the commands that restart a member or add a node.
 func serveCluster(ctx context.Context, members []node.Options, more node.Options, verbose bool, out io.Writer) error {
 	for i := range members {
 		log, err := openLog(&members[i])
 		if err != nil {
 			return err
 		}
-		defer func() { _ = log.Close() }() // it is for people
+		defer func() { _ = log.Close() }() // the log is only informational
 		if members[i].Log = log; verbose {
 			members[i].Log = io.MultiWriter(log, os.Stderr)
 		}
@@ -77,14 +77,14 @@ func serveCluster(ctx context.Context, members []node.Options, more node.Options
 		fmt.Fprintf(out, "node %d   kafka %s   rocketmq name server %s   http %s   pid %d   log %s\n",
 			i+1, n.Kafka, n.NameServer, n.HTTP, n.PID(), logFile(&members[i]))
 	}
-	fmt.Fprintf(out, "\nkill one of them and go on (kill -9 %d); Ctrl-C ends all. One more node, in another terminal:\n  %s\n\n", nodes[0].PID(), more.Command())
+	fmt.Fprintf(out, "\nTo test failover, kill a node (kill -9 %d). Ctrl-C stops all nodes. To add a node, run in another terminal:\n  %s\n\n", nodes[0].PID(), more.Command())
 	var watching sync.WaitGroup
 	for i, n := range nodes {
 		watching.Go(func() {
 			select {
 			case <-n.Exited():
 				again := n.Again()
-				fmt.Fprintf(out, "node %d has ended; %s says why. To start it again, in another terminal:\n  %s\n\n", i+1, logFile(&members[i]), again.Command())
+				fmt.Fprintf(out, "node %d exited; see %s. To restart it, run in another terminal:\n  %s\n\n", i+1, logFile(&members[i]), again.Command())
 			case <-ctx.Done():
 			}
 		})
@@ -94,7 +94,7 @@ func serveCluster(ctx context.Context, members []node.Options, more node.Options
 	return node.StopAll(running(nodes))
 }
 
-// running are the nodes that have not ended.
+// running returns the nodes that have not exited.
 func running(nodes []*node.Node) (left []*node.Node) {
 	for _, n := range nodes {
 		select {

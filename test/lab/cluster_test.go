@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { node.Main(m) }
 
-// TestCommandsToCopy: what is printed starts a node that was killed, and one more.
+// TestPrintedCommandsStartNodes checks that the printed commands restart a killed node and add a new one.
 func TestCommandsToCopy(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -50,7 +50,7 @@ func TestCommandsToCopy(t *testing.T) {
 	running, stop := context.WithCancel(ctx)
 	go func() {
 		err := serveCluster(running, members, more, false, said)
-		_ = said.Close() // a pipe's end never fails
+		_ = said.Close() // closing a pipe cannot fail
 		ended <- err
 	}()
 	second, err := strconv.Atoi(await(`^node 2 .* pid (\d+) .*it's here/node-2\.log$`))
@@ -63,8 +63,8 @@ func TestCommandsToCopy(t *testing.T) {
 		must.OK(t, err)
 		must.OK(t, shell.Start())
 		t.Cleanup(func() {
-			_ = shell.Process.Kill() // it may have ended
-			_ = shell.Wait()         // by that signal
+			_ = shell.Process.Kill() // it may have exited
+			_ = shell.Wait()         // reports the kill signal
 		})
 		for lines := bufio.NewScanner(stdout); lines.Scan(); {
 			if strings.HasPrefix(lines.Text(), "ready ") {
@@ -75,7 +75,7 @@ func TestCommandsToCopy(t *testing.T) {
 	}
 	start(await(`^  (.*--node-id 4 .*)$`))
 	must.OK(t, syscall.Kill(second, syscall.SIGKILL))
-	await(`^node 2 has ended; .*it's here/node-2\.log says why`)
+	await(`^node 2 exited; see .*it's here/node-2\.log\. To restart`)
 	start(await(`^  (.*--node-id 2 .*)$`))
 	stop()
 	go func() { _, _ = io.Copy(io.Discard, out) }() // until run closes its end

@@ -22,7 +22,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// scale is a large node, and the console's requests to it.
+// scale benchmarks the console's requests against a large node.
 type scale struct {
 	topics, groups, records int
 	node                    *node.Node
@@ -30,19 +30,20 @@ type scale struct {
 	middle                  time.Time // when half of the records were written
 }
 
-// pageLimit is how long the requests of a page may take together.
+// pageLimit is the maximum total duration of one page's requests.
 const pageLimit = time.Second
 
-// runConsoleScale times the requests of each page of the console on a large node, and a producer with and without them.
+// runConsoleScale times the requests of each console page on a large node, and measures their effect on produce
+// latency.
 func runConsoleScale(ctx context.Context, args []string) (err error) {
 	s, f := &scale{}, flag.NewFlagSet("console-scale", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
-	f.IntVar(&s.topics, "topics", 10_000, "topics, each with a record")
-	f.IntVar(&s.groups, "groups", 5_000, "groups, each with lag in two topics")
+	f.IntVar(&s.topics, "topics", 10_000, "number of topics, each with one record")
+	f.IntVar(&s.groups, "groups", 5_000, "number of groups, each with lag in two topics")
 	f.IntVar(&s.records, "records", 100_000_000, "records in one partition")
-	turn := f.Duration("turn", 15*time.Second, "how long the producer is timed, three times with the console and three times without")
-	hold := f.Duration("hold", 0, "how long the node stays afterwards, for a browser")
-	_ = f.Parse(args) // ends the program if it fails
+	turn := f.Duration("turn", 15*time.Second, "duration of each producer run; three runs with console requests and three without")
+	hold := f.Duration("hold", 0, "how long to keep the node running afterwards, for use with a browser")
+	_ = f.Parse(args) // exits on error
 	dir, err := os.MkdirTemp("", "duolog-console-")
 	if err != nil {
 		return err
@@ -70,7 +71,7 @@ func runConsoleScale(ctx context.Context, args []string) (err error) {
 	return err
 }
 
-// fillPartition writes one batch again and again, and a record with a key in the middle.
+// fillPartition writes the same batch repeatedly, with one keyed record in the middle of the partition.
 func (s *scale) fillPartition(ctx context.Context) error {
 	c, err := admin.Dial(ctx, s.node.Kafka, "lab")
 	if err != nil {
@@ -100,7 +101,7 @@ func (s *scale) fillPartition(ctx context.Context) error {
 }
 
 func (s *scale) fillTopics(ctx context.Context) error {
-	c, err := kgo.NewClient(kgo.SeedBrokers(s.node.Kafka)) // the one that is timed shall not know so many topics
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.node.Kafka)) // keeps the timed client's metadata small
 	if err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (s *scale) fillGroups(ctx context.Context) error {
 	return all.Wait()
 }
 
-// pages are the requests of each page, with blanks between them.
+// pages returns the space-separated requests of each page.
 func (s *scale) pages() []string {
 	const messages = "topics/large/messages"
 	return []string{
@@ -155,7 +156,7 @@ func (s *scale) load(ctx context.Context, page string) error {
 	return nil
 }
 
-// timePages loads each page once. A change comes before each, so that the node has kept no figures.
+// timePages loads each page once. It makes a change before each load to invalidate the node's cached statistics.
 func (s *scale) timePages(ctx context.Context) (slow error) {
 	for _, page := range s.pages() {
 		changed, err := http.Post("http://"+s.node.HTTP+"/api/v1/group/resume?group=group-0", "", nil)
@@ -163,7 +164,7 @@ func (s *scale) timePages(ctx context.Context) (slow error) {
 			return err
 		}
 		_ = changed.Body.Close()  // it is empty
-		before, _ := s.node.CPU() // 0 where the system does not tell
+		before, _ := s.node.CPU() // 0 on unsupported platforms
 		began := time.Now()
 		if err := s.load(ctx, page); err != nil {
 			return err
@@ -177,7 +178,7 @@ func (s *scale) timePages(ctx context.Context) (slow error) {
 	return slow
 }
 
-// timeProducer sends 200 records a second. In every other turn somebody opens the next page each second.
+// timeProducer sends 200 records per second. In every other run, it also loads one console page per second.
 func (s *scale) timeProducer(ctx context.Context, turn time.Duration) error {
 	var took [2][]time.Duration
 	pages, next := s.pages(), 0

@@ -1,6 +1,6 @@
-// Command lab runs by hand what `go test` doesn't: measurements, and programs that others wrote. Each has a command of its own;
-// `make` has a target for each.
+// Command lab runs the checks that are not part of `go test`: benchmarks and third-party programs. Each has its own
+// subcommand and can be run through `make`.
 //
-//	go run ./test/lab                       # lists them
-//	go run ./test/lab bench -h              # the flags of one
+//	go run ./test/lab                       # lists the subcommands
+//	go run ./test/lab bench -h              # shows the flags of one
 package main

@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// prints is what each program says when all goes well.
+// expectedOutput lists the strings that each example prints on success.
 var prints = map[string][]string{
 	"go/both-worlds":          {"order-1 is paid: 42 EUR", "order-3 is paid: 42 EUR"},
 	"go/latest-values":        {"apple costs 3 EUR", "plum costs 4 EUR"},
@@ -51,17 +51,17 @@ var prints = map[string][]string{
 
 const (
 	examplesTimeout = 20 * time.Minute
-	examplesAtOnce  = 3 // programs at a time; most of them wait
+	examplesAtOnce  = 3 // concurrent examples; most are idle
 )
 
-// runExamples runs every program in examples/ against one node and looks at what it prints. A program that is there and not in the
-// table above fails, so that none goes unwatched.
+// runExamples runs every program in examples/ against one node and checks its output. A program that is missing from
+// expectedOutput fails the run, so every example is covered.
 func runExamples(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("examples", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
 	cache := f.String("cache", ".cache/conformance", "where the Java clients are installed")
-	only := f.String("only", "", "only programs whose names begin so: go/ or java/Kafka")
-	_ = f.Parse(args) // ends the program if it fails
+	only := f.String("only", "", "run only the examples with this name prefix, such as go/ or java/Kafka")
+	_ = f.Parse(args) // exits on error
 	return playExamples(ctx, *binary, *cache, *only)
 }
 
@@ -99,11 +99,11 @@ func playExamples(ctx context.Context, binary, cache, only string) (err error) {
 		n.Kill()
 		return fmt.Errorf("%w\nthe node's log:\n%s", err, n.Log())
 	}
-	fmt.Printf("OK  %d examples do what they say\n", len(names))
+	fmt.Printf("OK  %d examples print the expected output\n", len(names))
 	return n.Stop()
 }
 
-// programs lists what there is, and refuses what has no line in the table, or no file.
+// programs lists the examples. It fails if an example has no expected output or no source file.
 func programs(only string) (names []string, err error) {
 	there := map[string]bool{}
 	for _, pattern := range []string{"examples/go/*/main.go", "examples/java/*.java", "examples/python/*.py", "examples/node/*.js"} {
@@ -118,7 +118,7 @@ func programs(only string) (names []string, err error) {
 			}
 			there[name] = true
 			if prints[name] == nil {
-				return nil, fmt.Errorf("nobody looks at what %s prints: add it to the table", file)
+				return nil, fmt.Errorf("example %s has no expected output: add it to the table", file)
 			}
 			if strings.HasPrefix(name, only) {
 				names = append(names, name)
@@ -127,7 +127,7 @@ func programs(only string) (names []string, err error) {
 	}
 	for name := range prints {
 		if !there[name] {
-			return nil, fmt.Errorf("there is no example %s", name)
+			return nil, fmt.Errorf("example %s not found", name)
 		}
 	}
 	return names, nil
@@ -163,7 +163,7 @@ func runExample(ctx context.Context, n *node.Node, name string, command []string
 	}
 	for _, want := range prints[name] {
 		if !strings.Contains(stdout.String(), want) {
-			return fmt.Errorf("%s does not print %q, but:\n%s", name, want, &stdout)
+			return fmt.Errorf("output of %s does not contain %q:\n%s", name, want, &stdout)
 		}
 	}
 	fmt.Printf("%-26s %6d ms\n", name, time.Since(began).Milliseconds())

@@ -13,10 +13,10 @@ import (
 	"github.com/duolog/duolog/test/harness/load"
 )
 
-var errUnexplained = errors.New("the history can't be explained")
+var errUnexplained = errors.New("the history violates the broker's guarantees")
 
-// runLoad puts any Kafka-speaking cluster under load for a while, writes down what the clients saw, and judges it. It makes
-// topics and groups whose names begin with -name, and leaves them. Somebody else may harm the cluster meanwhile.
+// runLoad runs a workload against any Kafka-compatible cluster, records the client history and checks it. It creates
+// topics and groups with the prefix -name and does not delete them. Faults can be injected externally during the run.
 //
 //	go run ./test/lab load -kafka 127.0.0.1:9092 -time 1m -log history.log
 func runLoad(ctx context.Context, args []string) error {
@@ -28,14 +28,14 @@ func runLoad(ctx context.Context, args []string) error {
 	list("kafka", "addresses of `brokers`, comma separated", &c.Kafka)
 	list("nameserver", "addresses of RocketMQ `name servers`; without them there are no RocketMQ clients", &c.NameServers)
 	list("rocketmq", "addresses of RocketMQ `brokers`, to commit progress to", &c.RocketMQ)
-	f.StringVar(&c.Name, "name", fmt.Sprintf("load-%d-", time.Now().Unix()), "how the names of topics and groups begin")
+	f.StringVar(&c.Name, "name", fmt.Sprintf("load-%d-", time.Now().Unix()), "prefix of topic and group names")
 	f.StringVar(&c.File, "log", "history.log", "where the history is written")
 	duration := f.Duration("time", time.Minute, "how long producers run")
-	patience := f.Duration("patience", time.Minute, "how long the cluster may take to deliver the rest")
-	f.DurationVar(&c.Pause, "pause", time.Millisecond, "of each producer between two records")
-	_ = f.Parse(args) // ends the program if it fails
+	patience := f.Duration("patience", time.Minute, "timeout for delivering the remaining records")
+	f.DurationVar(&c.Pause, "pause", time.Millisecond, "delay between two records of a producer")
+	_ = f.Parse(args) // exits on error
 	if len(c.Kafka) == 0 {
-		return errors.New("no broker is named (-kafka)")
+		return errors.New("no broker specified (-kafka)")
 	}
 	l, err := load.Start(ctx, c)
 	if err != nil {
@@ -43,7 +43,7 @@ func runLoad(ctx context.Context, args []string) error {
 	}
 	select {
 	case <-time.After(*duration):
-	case <-ctx.Done(): // what there is gets judged
+	case <-ctx.Done(): // check the partial history
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), *patience)
 	defer cancel()
@@ -54,16 +54,16 @@ func runLoad(ctx context.Context, args []string) error {
 	return errors.Join(err, explained(report))
 }
 
-// runJudge judges the history that the given logs make together, and says whether a broker that keeps its promises could
-// have caused it. Without a name it reads standard input. Package history says what a log is.
+// runJudge merges the given logs into one history and checks it against the broker's guarantees. Without arguments it
+// reads standard input. Package history defines the log format.
 //
 //	go run ./test/lab judge LOG…
 func runJudge(_ context.Context, args []string) error {
 	var o history.Options
 	f := flag.NewFlagSet("judge", flag.ExitOnError)
 	f.IntVar(&o.Facts, "facts", 1<<20, "how many facts about records are kept in memory, 40 bytes each")
-	f.StringVar(&o.Dir, "dir", "", "where the others are kept; default: the system's temporary directory")
-	_ = f.Parse(args) // ends the program if it fails
+	f.StringVar(&o.Dir, "dir", "", "directory for facts that spill to disk; default: the system's temporary directory")
+	_ = f.Parse(args) // exits on error
 	names := f.Args()
 	if len(names) == 0 {
 		names = []string{"/dev/stdin"}
@@ -75,7 +75,7 @@ func runJudge(_ context.Context, args []string) error {
 	return explained(report)
 }
 
-// explained prints a report. One with breaches is an error.
+// printReport prints a report and returns an error if it contains violations.
 func explained(report *history.Report) error {
 	if err := report.Print(os.Stdout); err != nil {
 		return err

@@ -22,43 +22,43 @@ import (
 	"github.com/duolog/duolog/test/lab/suites"
 )
 
-// commands are what there is to run, each with its own flags.
+// commands lists the subcommands. Each parses its own flags.
 var commands = []struct {
 	name, does string
 	run        func(ctx context.Context, args []string) error
 }{
-	{"bench", "measure a node, or two binaries in turns", bench.Run},
-	{"versus", "measure Apache Kafka, Apache RocketMQ and us under the same loads", bench.Versus},
-	{nullbroker.Command, "a broker that keeps nothing: the limit of a benchmark's client", nullbroker.Run},
-	{bench.KfakeCommand, "franz-go's broker, to compare with another one in Go", bench.Kfake},
-	{"compaction", "Apache Kafka and we compact the same records", bench.Compaction},
-	{"soak", "mixed load for an hour; memory, goroutines and disk must stay flat", runSoak},
-	{"starts", "start an empty node again and again", runStarts},
-	{"conformance", "clients that others wrote judge a broker", conformance.Run},
-	{"ecosystem", "programs of Kafka's world that need compacted topics judge a broker", conformance.RunEcosystem},
-	{"mqadmin", "every verb of mqadmin against us and Apache RocketMQ", conformance.RunVerbs},
-	{"filtering", "what filters cost Apache RocketMQ and us for each message", filtering.Run},
-	{"differential", "where our answers differ from Apache Kafka's, field by field", differential.Run},
-	{"access", "every listener, mechanism and kind of credentials, compared with the originals' answers", access.Run},
-	{"suites", "the tests that authors of Kafka clients wrote for these", suites.Run},
-	{"demo", "clients of both protocols share one log, every record counted", demo.Run},
-	{"browser", "Chromium uses the web console", browser.Run},
-	{"examples", "every program in examples/ against a node", runExamples},
-	{"readme", "follow README.md word for word", readme.Run},
-	{"docker", "the image and the compose files under a Docker engine of their own", docker.Run},
-	{"cluster", "three nodes on 127.0.0.1, until Ctrl-C", runCluster},
-	{"peers", "Apache Kafka and Apache RocketMQ on 127.0.0.1, until Ctrl-C", runPeers},
-	{"rebalance", "how long a large group takes to share its partitions out anew", runRebalance},
-	{"console-scale", "how long the console's requests take on a large node, and what they cost a producer", runConsoleScale},
-	{"load", "real clients use a cluster, and what they saw is judged", runLoad},
-	{"judge", "judge what clients saw by their logs", runJudge},
+	{"bench", "benchmark a node, or compare two binaries", bench.Run},
+	{"versus", "benchmark Apache Kafka, Apache RocketMQ and duolog under the same workloads", bench.Versus},
+	{nullbroker.Command, "run a broker that stores nothing, to measure the limit of the benchmark client", nullbroker.Run},
+	{bench.KfakeCommand, "run franz-go's test broker, for comparison with another Go broker", bench.Kfake},
+	{"compaction", "compare log compaction in Apache Kafka and duolog", bench.Compaction},
+	{"soak", "run a mixed workload for an hour; memory, goroutines and disk usage must stay flat", runSoak},
+	{"starts", "start an empty node repeatedly", runStarts},
+	{"conformance", "test a broker with third-party clients", conformance.Run},
+	{"ecosystem", "test a broker with Kafka ecosystem programs that need compacted topics", conformance.RunEcosystem},
+	{"mqadmin", "run every mqadmin command against duolog and Apache RocketMQ", conformance.RunVerbs},
+	{"filtering", "measure the per-message cost of filters in Apache RocketMQ and duolog", filtering.Run},
+	{"differential", "compare duolog's responses with Apache Kafka's, field by field", differential.Run},
+	{"access", "compare every listener, mechanism and credential type with Apache Kafka and Apache RocketMQ", access.Run},
+	{"suites", "run the test suites of Kafka client libraries", suites.Run},
+	{"demo", "run clients of both protocols on one log and verify every record", demo.Run},
+	{"browser", "test the web console in Chromium", browser.Run},
+	{"examples", "run every program in examples/ against a node", runExamples},
+	{"readme", "run the commands in README.md verbatim", readme.Run},
+	{"docker", "test the image and the compose files on a private Docker engine", docker.Run},
+	{"cluster", "run three nodes on 127.0.0.1 until Ctrl-C", runCluster},
+	{"peers", "run Apache Kafka and Apache RocketMQ on 127.0.0.1 until Ctrl-C", runPeers},
+	{"rebalance", "measure the rebalance time of a large group", runRebalance},
+	{"console-scale", "measure console request latency on a large node, and its effect on a producer", runConsoleScale},
+	{"load", "run real clients against a cluster and check their history", runLoad},
+	{"judge", "check recorded client histories", runJudge},
 }
 
 func main() {
 	if suites.PlaysDocker() {
 		os.Exit(suites.Docker(os.Args[1:]))
 	}
-	rlog.SetLogLevel("fatal") // the RocketMQ client logs much, and nothing that errors don't say
+	rlog.SetLogLevel("fatal") // the RocketMQ client is verbose, and its errors carry the same information
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:])
 	cancel()
@@ -79,5 +79,5 @@ func run(ctx context.Context, args []string) error {
 	for _, c := range commands {
 		fmt.Fprintf(os.Stderr, "  %-14s %s\n", c.name, c.does)
 	}
-	return fmt.Errorf("name one of these commands; %q is none", args)
+	return fmt.Errorf("unknown command %q; use one of the commands above", args)
 }

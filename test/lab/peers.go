@@ -11,14 +11,14 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// runPeers starts Apache Kafka and Apache RocketMQ, tells where they are, and stops them when it is told to end.
+// runPeers starts Apache Kafka and Apache RocketMQ, prints their addresses, and stops them when ctx is canceled.
 func runPeers(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("peers", flag.ExitOnError)
-	cache := f.String("cache", ".cache/conformance", "where they are installed")
-	dir := f.String("dir", "", "where they keep their data (default: a temporary folder, removed at the end)")
+	cache := f.String("cache", ".cache/conformance", "installation directory")
+	dir := f.String("dir", "", "data directory (default: a temporary directory that is removed on exit)")
 	kafka := f.Int("kafka", 19292, "port of Apache Kafka; 0 is any free one")
 	rocketmq := f.Int("rocketmq", 19876, "port of RocketMQ's name server; 0 is any free one")
-	_ = f.Parse(args) // ends the program if it fails
+	_ = f.Parse(args) // exits on error
 	return servePeers(ctx, *cache, *dir, *kafka, *rocketmq)
 }
 

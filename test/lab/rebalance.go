@@ -13,18 +13,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// runRebalance measures how long a large group takes to share its partitions out anew: from the moment at which members come or go to the one at which
-// every partition has its reader and all have as many. The members are clients of franz-go in this process.
+// runRebalance measures the rebalance time of a large group: from a membership change until every partition has an
+// owner and the assignment is balanced. The members are franz-go clients in this process.
 //
 //	go run ./test/lab rebalance -kafka 127.0.0.1:9092 -members 200
 func runRebalance(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("rebalance", flag.ExitOnError)
 	kafka := f.String("kafka", "127.0.0.1:9092", "addresses of `brokers`, comma separated")
 	members := f.Int("members", 200, "size of the group")
-	partitions := f.Int("partitions", 400, "of the topic, which is made and deleted")
-	classic := f.Bool("classic", false, "by the classic protocol, cooperative-sticky")
-	rounds := f.Int("rounds", 5, "how often one member comes and one goes")
-	_ = f.Parse(args) // ends the program if it fails
+	partitions := f.Int("partitions", 400, "partitions of the temporary topic")
+	classic := f.Bool("classic", false, "use the classic protocol with the cooperative-sticky assignor")
+	rounds := f.Int("rounds", 5, "number of times that one member joins and one leaves")
+	_ = f.Parse(args) // exits on error
 
 	name := fmt.Sprintf("rebalance-%d", time.Now().Unix())
 	seeds := kgo.SeedBrokers(strings.Split(*kafka, ",")...)
@@ -51,23 +51,23 @@ func runRebalance(ctx context.Context, args []string) error {
 	return errors.Join(err, deleted)
 }
 
-// crowd is a group.
+// rebalanceGroup is the consumer group under test.
 type crowd struct {
 	options    []kgo.Opt
 	partitions int
-	changed    chan struct{} // somebody was given something, or gave something up
+	changed    chan struct{} // signals an assignment or revocation
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	owners  map[int32]int
 	members map[int]*kgo.Client // by number, from first to next
 	first   int
 	next    int
-	doubled int // partitions that were given to one member while another had them
+	doubled int // partitions assigned to two members at once
 }
 
 // measure prints how long each change takes.
 func (c *crowd) measure(ctx context.Context, members, rounds int) error {
-	const pause = 1700 * time.Millisecond // not the interval of heartbeats, nor half of it
+	const pause = 1700 * time.Millisecond // differs from the heartbeat interval and from half of it
 	some := max(members/10, 1)
 	steps := []struct {
 		what   string
@@ -75,10 +75,10 @@ func (c *crowd) measure(ctx context.Context, members, rounds int) error {
 		change func() error
 	}{
 		{fmt.Sprintf("%d members start", members), 1, func() error { return c.join(members) }},
-		{"one comes", rounds, func() error { return c.join(1) }},
-		{"one goes", rounds, func() error { c.leave(1); return nil }},
-		{fmt.Sprintf("%d go", some), 1, func() error { c.leave(some); return nil }},
-		{fmt.Sprintf("%d come", some), 1, func() error { return c.join(some) }},
+		{"one joins", rounds, func() error { return c.join(1) }},
+		{"one leaves", rounds, func() error { c.leave(1); return nil }},
+		{fmt.Sprintf("%d leave", some), 1, func() error { c.leave(some); return nil }},
+		{fmt.Sprintf("%d join", some), 1, func() error { return c.join(some) }},
 	}
 	for _, s := range steps {
 		var sum, longest time.Duration
@@ -101,7 +101,7 @@ func (c *crowd) measure(ctx context.Context, members, rounds int) error {
 		fmt.Printf("%-20s %5.2f s on average, %5.2f s at most\n", s.what, sum.Seconds()/float64(s.times), longest.Seconds())
 	}
 	if c.doubled > 0 {
-		return fmt.Errorf("%d partitions had two readers at a time", c.doubled)
+		return fmt.Errorf("%d partitions had two owners at once", c.doubled)
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (c *crowd) join(members int) error {
 	return nil
 }
 
-// on notes a change of partitions.
+// on returns a callback that records an assignment change.
 func (c *crowd) on(each func(partition int32)) func(context.Context, *kgo.Client, map[string][]int32) {
 	return func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
 		c.mu.Lock()
@@ -153,7 +153,7 @@ func (c *crowd) on(each func(partition int32)) func(context.Context, *kgo.Client
 	}
 }
 
-// leave has the oldest members go, all at once.
+// leave closes the oldest members concurrently.
 func (c *crowd) leave(members int) {
 	var going sync.WaitGroup
 	for range members {
@@ -167,14 +167,14 @@ func (c *crowd) leave(members int) {
 	going.Wait()
 }
 
-// settle waits until every partition has a reader and no member could give one to another.
+// awaitBalance waits until every partition has an owner and the assignment is balanced.
 func (c *crowd) settle(ctx context.Context) error {
 	patience := time.After(3 * time.Minute)
 	for !c.settled() {
 		select {
 		case <-c.changed:
 		case <-patience:
-			return errors.New("the group does not settle")
+			return errors.New("timed out waiting for a balanced assignment")
 		case <-ctx.Done():
 			return ctx.Err()
 		}

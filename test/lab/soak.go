@@ -15,12 +15,12 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// soak keeps a node, the real binary, under mixed load of both protocols for a long time, while retention deletes what was
-// written minutes ago, and prints what it takes: memory, goroutines, disk. Plain and delayed messages go in by Kafka's and by
-// RocketMQ's protocol; every one that is acknowledged must come out.
+// soak runs the real binary under a long mixed workload while retention deletes records written minutes earlier, and
+// prints its memory, goroutines and disk usage. Normal and delayed messages are sent over both protocols, and every
+// acknowledged message must be consumed.
 //
-// It fails when a message is missing, when memory, goroutines or disk still grow in the second half, or when the node complains
-// in its log.
+// It fails if a message is missing, if memory, goroutines or disk usage still grow in the second half, or if the node
+// logs a warning.
 type soak struct {
 	binary   string
 	duration time.Duration
@@ -33,18 +33,18 @@ func runSoak(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("soak", flag.ExitOnError)
 	f.StringVar(&s.binary, "binary", "bin/duolog", "the node's binary")
 	f.DurationVar(&s.duration, "time", time.Hour, "how long the load lasts")
-	f.Float64Var(&s.rate, "rate", 2000, "records a second by Kafka's protocol; a quarter as many by RocketMQ's, and a tenth delayed")
-	f.IntVar(&s.samples, "samples", 30, "how many lines to print at most, and one a second")
-	_ = f.Parse(args) // ends the program if it fails
+	f.Float64Var(&s.rate, "rate", 2000, "records per second over the Kafka protocol; RocketMQ gets a quarter of this rate and delayed messages a tenth")
+	f.IntVar(&s.samples, "samples", 30, "maximum number of samples to print, at most one per second")
+	_ = f.Parse(args) // exits on error
 	s.samples = min(s.samples, int(s.duration.Seconds()))
 	err := s.run(ctx)
 	if err == nil {
-		fmt.Println("OK  every message came; memory, goroutines and disk are flat; the node's log has no complaint")
+		fmt.Println("OK  all messages received; memory, goroutines and disk usage are flat; no warnings logged")
 	}
 	return err
 }
 
-// kept is how long records are kept: a twentieth of the run, so that retention deletes for most of it.
+// retention returns the retention period: a twentieth of the run, so that deletion is active for most of it.
 func (s soak) kept() time.Duration { return max(s.duration/20, 2*time.Second) }
 
 func (s soak) run(ctx context.Context) (err error) {
@@ -82,7 +82,7 @@ func (s soak) run(ctx context.Context) (err error) {
 	return errors.Join(series.judge(), n.Stop(), log.judge())
 }
 
-// loads are what clients do, all at once.
+// loads returns the workloads, which run concurrently.
 func (s soak) loads(n *node.Node) []workload.Options {
 	base := workload.Options{Time: s.duration, Size: 1000, Queues: 4, Clients: 1}
 	var all []workload.Options
@@ -101,7 +101,7 @@ func (s soak) loads(n *node.Node) []workload.Options {
 	return all
 }
 
-// complaints are the node's log lines, of which there should be none.
+// logWarnings collects the node's log lines. Any line is a failure.
 type complaints struct{ lines []string }
 
 func (c *complaints) Write(p []byte) (int, error) {
@@ -117,5 +117,5 @@ func (c *complaints) judge() error {
 	if len(c.lines) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the node complained:\n%s", strings.Join(c.lines, "\n"))
+	return fmt.Errorf("the node logged warnings:\n%s", strings.Join(c.lines, "\n"))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// sample is what the node takes at a moment.
+// sample is the node's resource usage at one point in time.
 type sample struct {
 	at         time.Duration
 	resident   int64
@@ -20,7 +20,7 @@ type sample struct {
 
 type series []sample
 
-// watch prints a line at even intervals, until the loads end.
+// watch prints a sample at regular intervals until the workloads finish.
 func (s soak) watch(ctx context.Context, n *node.Node, dir string) (series, error) {
 	fmt.Printf("records are kept for %v\n%10s %12s %12s %12s\n", s.kept(), "after", "resident", "goroutines", "disk")
 	began := time.Now()
@@ -52,12 +52,12 @@ func (s soak) watch(ctx context.Context, n *node.Node, dir string) (series, erro
 	return taken, nil
 }
 
-// judge compares the last third of the run with the third before it: the first one warms up. Medians, and room for what a
-// collector and a moment's load do, keep a short run on a busy machine from complaining.
+// check compares the last third of the run with the middle third; the first third is warm-up. Medians and a tolerance
+// for garbage collection and load spikes prevent false failures in a short run on a busy machine.
 func (s series) judge() error {
 	third := len(s) / 3
 	if third == 0 {
-		return errors.New("too few samples to judge")
+		return errors.New("too few samples")
 	}
 	before, after := s[third:2*third], s[len(s)-third:]
 	var grown []error
@@ -71,7 +71,7 @@ func (s series) judge() error {
 		{"the disk", func(s sample) int64 { return s.disk }, 64 << 20}, // four segments
 	} {
 		if was, is := median(before, w.of), median(after, w.of); is > was+was/10+w.room {
-			grown = append(grown, fmt.Errorf("%s grows: %d, and then %d", w.what, was, is))
+			grown = append(grown, fmt.Errorf("%s grew from %d to %d", w.what, was, is))
 		}
 	}
 	return errors.Join(grown...)

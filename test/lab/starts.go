@@ -15,17 +15,17 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// startLimit is how long a start may take: a node that needs longer does not come up.
+// startLimit is the timeout after which a start counts as failed.
 const startLimit = 2 * time.Minute
 
-// runStarts starts an empty node again and again, the real binary in a directory of its own, and ends it, every other time without
-// warning. One that does not come up, or does not end cleanly when it is asked to, is a failure.
+// runStarts repeatedly starts the real binary in an empty directory and stops it, every other time with SIGKILL. It
+// fails if a node does not become ready or does not shut down cleanly.
 func runStarts(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("starts", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
 	count := f.Int("n", 10_000, "how many starts")
 	workers := f.Int("workers", 2, "nodes at a time")
-	_ = f.Parse(args) // ends the program if it fails
+	_ = f.Parse(args) // exits on error
 	return startAll(ctx, *binary, *count, *workers)
 }
 
@@ -62,7 +62,7 @@ func startAll(ctx context.Context, binary string, count, workers int) error {
 	return nil
 }
 
-// anyPorts are listeners on ports that the system gives: one that was free a moment ago may be somebody else's by now.
+// anyPorts lets the system assign the ports, because another process can take a port that was free a moment ago.
 const anyPorts = "PLAINTEXT://127.0.0.1:0,ROCKETMQ://127.0.0.1:0,NAMESRV://127.0.0.1:0,HTTP://127.0.0.1:0"
 
 // startOnce returns how long a node took to be ready.

@@ -17,11 +17,11 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// allocated are the objects and the bytes that a node has allocated since its start.
+// allocated names the metrics that count the objects and bytes a node has allocated since startup.
 var allocated = []string{"go_memstats_mallocs_total", "go_memstats_alloc_bytes_total"}
 
-// measureAllocations counts what the node allocates for one request. The same bytes are sent again and again over one
-// connection, eight requests in flight, so that nothing but the steady state is counted.
+// measureAllocations counts the node's allocations per request. It repeats the same frame on one connection with eight
+// requests in flight, so that only the steady state is counted.
 func measureAllocations(ctx context.Context, s settings) error {
 	const requests = 100_000
 	return withNode(ctx, s, func(n *node.Node) error {
@@ -41,7 +41,7 @@ func measureAllocations(ctx context.Context, s settings) error {
 			{"fetch", "allocated per Fetch of 10 batches of 1000 B", n.Kafka, fetchFrame(topic)},
 			{"send", "allocated per SEND_MESSAGE_V2 of 1000 B", n.RocketMQ, send},
 		} {
-			if err := exchangeAll(ctx, load.address, load.frame, requests/5); err != nil { // warm
+			if err := exchangeAll(ctx, load.address, load.frame, requests/5); err != nil { // warm-up
 				return err
 			}
 			before, err := node.Metrics(ctx, n.HTTP, allocated...)
@@ -105,7 +105,7 @@ func fetchFrame(topic *kmsg.FetchRequestTopic) []byte {
 	return formatter.AppendRequest(nil, req, 1)
 }
 
-// sendFrame is a message as the Java client sends it, with a JSON header.
+// sendFrame encodes a send request as the Java client does, with a JSON header.
 func sendFrame(topic string, size int) ([]byte, error) {
 	request := remoting.NewRequest(remoting.SendMessageV2)
 	for _, f := range []remoting.Field{
@@ -121,14 +121,14 @@ func sendFrame(topic string, size int) ([]byte, error) {
 	return append(head, request.Body...), err
 }
 
-// exchangeAll sends a frame n times and waits for as many answers.
+// exchangeAll sends a frame n times and waits for n responses.
 func exchangeAll(ctx context.Context, address string, frame []byte, n int) error {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }() // all was answered
+	defer func() { _ = conn.Close() }() // all responses have been read
 	inFlight := make(chan struct{}, 8)
 	sent := make(chan error, 1)
 	go func() {
@@ -145,7 +145,7 @@ func exchangeAll(ctx context.Context, address string, frame []byte, n int) error
 	for range n {
 		var size [4]byte
 		if _, err := io.ReadFull(in, size[:]); err != nil {
-			return fmt.Errorf("the answer to a request: %w", err)
+			return fmt.Errorf("read response: %w", err)
 		}
 		if _, err := in.Discard(int(binary.BigEndian.Uint32(size[:]))); err != nil {
 			return err
@@ -155,7 +155,7 @@ func exchangeAll(ctx context.Context, address string, frame []byte, n int) error
 	return <-sent
 }
 
-// saveAllocations keeps the node's profile of everything that it has allocated since its start.
+// saveAllocations saves the node's allocation profile since startup.
 func (s settings) saveAllocations(ctx context.Context, n *node.Node, name string) error {
 	profile, err := node.Get(ctx, n.HTTP, "/debug/pprof/allocs")
 	if err != nil {

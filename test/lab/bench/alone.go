@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// aloneOf stops the restless servers for another one's turn, and lets that one go on.
+// isolate resumes v and suspends the other servers that use CPU while idle.
 func (v *server) aloneOf(ctx context.Context, servers []*server) error {
 	for _, other := range servers {
 		if other == v || !other.restless {
@@ -23,8 +23,8 @@ func (v *server) aloneOf(ctx context.Context, servers []*server) error {
 	return v.resume(ctx)
 }
 
-// resume lets a stopped Apache RocketMQ go on, and waits until its name server, which may have given it up meanwhile, knows it again. In the
-// first second it catches up on its timers.
+// resume continues a suspended Apache RocketMQ and waits until the broker is registered with its name server, which may
+// have expired it. The broker spends the first second catching up on its timers.
 func (v *server) resume(ctx context.Context) error {
 	if !v.stopped {
 		return nil
@@ -39,7 +39,7 @@ func (v *server) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // it has only asked
+	defer func() { _ = c.Close() }() // read-only client
 	for {
 		time.Sleep(time.Second)
 		if _, err := c.NewQueues(ctx, "bench"); err == nil || ctx.Err() != nil {
@@ -48,7 +48,7 @@ func (v *server) resume(ctx context.Context) error {
 	}
 }
 
-// resumeAll ends the turns.
+// resumeAll resumes all suspended servers.
 func resumeAll(ctx context.Context, servers []*server) (err error) {
 	for _, v := range servers {
 		err = errors.Join(err, v.resume(ctx))

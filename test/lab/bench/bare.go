@@ -20,24 +20,24 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// bareLimits measures loops that do nothing but a broker's system calls.
+// bareLimits measures loops that perform only a broker's system calls.
 func (s settings) bareLimits() (string, error) {
 	var b strings.Builder
-	b.WriteString("### The machine's own limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a step, ms | time in steps that stall, % |\n|---|---|---|---|\n")
-	// The loops that fill the page cache come last: the memory that they free stalls the machine for a while.
+	b.WriteString("### Hardware limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a step, ms | time in steps that stall, % |\n|---|---|---|---|\n")
+	// The loops that fill the page cache run last, because freeing their memory stalls the machine for a while.
 	for _, loop := range []struct {
 		name  string
 		run   func() (pace, error)
 		fills bool
 	}{
-		{name: "write 24 KiB over older bytes, `fdatasync`, as duolog does for 20 small messages", run: s.overwriteLoop},
+		{name: "write 24 KiB over existing data, `fdatasync`, as duolog does for 20 small messages", run: s.overwriteLoop},
 		{name: "… while all CPUs are busy", run: busy(s.overwriteLoop)},
-		{name: "write 4 MiB past the page cache, `fdatasync`", run: s.directLoop},
+		{name: "write 4 MiB with direct I/O, `fdatasync`", run: s.directLoop},
 		{name: "… while all CPUs are busy", run: busy(s.directLoop)},
 		{name: "write 1 MiB to a loopback socket, read it", run: s.loopbackLoop},
 		{name: "send a cached file to that socket by `sendfile`, as Apache Kafka does", run: func() (pace, error) { return s.fileLoop(sendFile, false) }},
 		{name: "the same by `pread`, CRC-32C and `write`, as duolog does", run: func() (pace, error) { return s.fileLoop(sendChecked(), false) }},
-		{name: "send a file that is in no cache by `sendfile`", run: func() (pace, error) { return s.fileLoop(sendFile, true) }},
+		{name: "send an uncached file by `sendfile`", run: func() (pace, error) { return s.fileLoop(sendFile, true) }},
 		{name: "append 64 KiB to a file, `fsync`", run: func() (pace, error) { return s.diskLoop(64 << 10) }, fills: true},
 		{name: "append 8 MiB to a file, `fsync`", run: func() (pace, error) { return s.diskLoop(8 << 20) }, fills: true},
 	} {
@@ -50,7 +50,7 @@ func (s settings) bareLimits() (string, error) {
 				}
 			}
 			p, err := loop.run()
-			if err != nil && !errors.Is(err, errors.ErrUnsupported) { // then its rate is 0
+			if err != nil && !errors.Is(err, errors.ErrUnsupported) { // unsupported loops report a rate of 0
 				return "", err
 			}
 			rates[i], tails[i], stalls[i] = p.mbPerSecond, p.p99.Seconds()*1000, 100*p.stalled
@@ -61,16 +61,17 @@ func (s settings) bareLimits() (string, error) {
 	return b.String(), nil
 }
 
-// pace is how fast a loop goes.
+// loopStats is the throughput and latency of a loop.
 type pace struct {
 	mbPerSecond float64
 	p99         time.Duration // of a step
-	stalled     float64       // the share of the time that went into steps which took by stall longer than the median
+	stalled     float64       // fraction of time in steps that exceeded the median by stall
 }
 
 const stall = 5 * time.Millisecond
 
-// busy runs a loop beside processes that take whatever CPU time it leaves. A virtual machine may have to pay its disk's work out of the same time.
+// busy runs a loop while other processes consume all spare CPU time. On a virtual machine, disk I/O may be charged to
+// the same CPU budget.
 func busy(loop func() (pace, error)) func() (pace, error) {
 	return func() (pace, error) {
 		for range runtime.NumCPU() {
@@ -80,7 +81,7 @@ func busy(loop func() (pace, error)) func() (pace, error) {
 				return pace{}, err
 			}
 			defer func() {
-				_ = cmd.Process.Kill() // it would go on for ever
+				_ = cmd.Process.Kill() // it never exits by itself
 				_ = cmd.Wait()
 			}()
 		}
@@ -88,7 +89,7 @@ func busy(loop func() (pace, error)) func() (pace, error) {
 	}
 }
 
-// repeat times a step that moves so many bytes.
+// repeat times a step that transfers size bytes.
 func (s settings) repeat(size int, step func([]byte) error) (pace, error) {
 	chunk := slices.Repeat([]byte("not zero"), size/8)
 	var steps []time.Duration
@@ -123,7 +124,7 @@ func (s settings) diskLoop(size int) (pace, error) {
 	return rate, errors.Join(err, f.Close(), os.Remove(f.Name()))
 }
 
-// overwriteLoop writes where the file has its blocks already, so that a sync does not wait for the file system's journal.
+// overwriteLoop overwrites allocated blocks, so that a sync does not wait for the file system journal.
 func (s settings) overwriteLoop() (rate pace, err error) {
 	const step, steps = 24 << 10, 2048
 	name := filepath.Join(s.dir, "bare-small")
@@ -149,7 +150,7 @@ func (s settings) overwriteLoop() (rate pace, err error) {
 	})
 }
 
-// directLoop writes a preallocated file again and again, as a log does whose segments are recycled.
+// directLoop repeatedly overwrites a preallocated file, like a log with recycled segments.
 func (s settings) directLoop() (rate pace, err error) {
 	const step, size = 4 << 20, 1 << 30
 	fs, ok := vfs.FS(vfs.Disk{}).(vfs.DirectFS)
@@ -184,7 +185,7 @@ func (s settings) directLoop() (rate pace, err error) {
 	return rate, errors.Join(err, direct.Close())
 }
 
-// socketStep is what the loops on a socket move at a time.
+// socketStep is the number of bytes that the socket loops transfer per step.
 const socketStep = 1 << 20
 
 func (s settings) loopbackLoop() (pace, error) {
@@ -195,14 +196,14 @@ func (s settings) loopbackLoop() (pace, error) {
 	})
 }
 
-// A fileSender sends one step of a file, from an offset on.
+// A fileSender sends socketStep bytes of a file, starting at an offset.
 type fileSender func(out net.Conn, f *os.File, at int64) error
 
 func sendFile(out net.Conn, f *os.File, at int64) error {
 	if _, err := f.Seek(at, io.SeekStart); err != nil {
 		return err
 	}
-	_, err := io.CopyN(out, f, socketStep) // package net makes it a sendfile
+	_, err := io.CopyN(out, f, socketStep) // package net uses sendfile
 	return err
 }
 
@@ -211,15 +212,15 @@ func sendChecked() fileSender {
 	want := crc32c.Sum(chunk)
 	return func(out net.Conn, f *os.File, at int64) error {
 		if _, err := f.ReadAt(chunk, at); err != nil || crc32c.Sum(chunk) != want {
-			return errors.Join(err, errors.New("the file is not read as it was written"))
+			return errors.Join(err, errors.New("file checksum mismatch"))
 		}
 		_, err := out.Write(chunk)
 		return err
 	}
 }
 
-// fileLoop sends a file again and again that is in the kernel's cache, and too large for the processor's. A cold one leaves the cache
-// before each time.
+// fileLoop repeatedly sends a file that fits in the page cache but not in the CPU cache. If cold is set, the file is
+// evicted before each pass.
 func (s settings) fileLoop(send fileSender, cold bool) (rate pace, err error) {
 	const steps = 512
 	f, err := os.CreateTemp(s.dir, "bare-")
@@ -247,7 +248,7 @@ func (s settings) fileLoop(send fileSender, cold bool) (rate pace, err error) {
 	})
 }
 
-// socketLoop reads what another goroutine writes to a loopback socket.
+// socketLoop reads the data that another goroutine writes to a loopback socket.
 func (s settings) socketLoop(write func(out net.Conn) error) (pace, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -267,7 +268,7 @@ func (s settings) socketLoop(write func(out net.Conn) error) (pace, error) {
 	writing.Go(func() {
 		for write(out) == nil {
 		}
-		_ = out.Close() // so a write that fails too early fails the reader
+		_ = out.Close() // makes the reader fail if a write fails early
 	})
 	rate, err := s.repeat(socketStep, func(chunk []byte) error {
 		_, err := io.ReadFull(in, chunk)

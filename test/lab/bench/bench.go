@@ -20,47 +20,47 @@ import (
 // settings are the run's flags.
 type settings struct {
 	binary    string
-	generator string // binary if it is empty
+	generator string // defaults to binary
 	dir       string
 	duration  time.Duration
 	rounds    int
 	only      string
 
-	// Of Run alone.
+	// Used only by Run.
 	against string
 	starts  int
 	logGiB  float64
 	args    string
 	profile string
 
-	// Of Versus alone.
+	// Used only by Versus.
 	cache    string
 	document string
 	pgo      string
 	home     *clients.Home
 }
 
-// flags are those that Run and Versus share.
+// flags returns the flags that Run and Versus share.
 func (s *settings) flags(name string) *flag.FlagSet {
 	f := flag.NewFlagSet(name, flag.ExitOnError)
 	f.StringVar(&s.binary, "binary", "bin/duolog", "the node's binary, and the generator")
-	f.StringVar(&s.dir, "dir", "", "where the data directories are made; must lie on a real disk (default: the system's temporary directory)")
+	f.StringVar(&s.dir, "dir", "", "parent of the data directories; must be on a real disk (default: the system's temporary directory)")
 	return f
 }
 
-// Run measures a node, or the loads of two binaries in turns.
+// Run benchmarks a node, or compares two binaries in alternating runs.
 func Run(ctx context.Context, args []string) error {
 	var s settings
 	f := s.flags("bench")
-	f.StringVar(&s.against, "against", "", "another binary: both take turns at each load, and the ratios of the node's CPU per record are told")
-	f.IntVar(&s.rounds, "rounds", 1, "how often each load runs; medians are told")
+	f.StringVar(&s.against, "against", "", "second binary to compare with; reports the ratio of node CPU time per record for each workload")
+	f.IntVar(&s.rounds, "rounds", 1, "runs per workload; the median is reported")
 	f.DurationVar(&s.duration, "time", 10*time.Second, "how long each load lasts")
-	f.IntVar(&s.starts, "starts", 20, "how often the empty node is started")
+	f.IntVar(&s.starts, "starts", 20, "number of times to start an empty node")
 	f.Float64Var(&s.logGiB, "log-gib", 1, "size of the log for the restart and for find, in GiB")
-	f.StringVar(&s.only, "only", "", "run only the measurements whose names begin so, comma separated: "+measurementNames())
-	f.StringVar(&s.args, "args", "", "further flags for the node, blank separated")
+	f.StringVar(&s.only, "only", "", "run only the measurements with these comma-separated name prefixes: "+measurementNames())
+	f.StringVar(&s.args, "args", "", "additional node flags, space separated")
 	f.StringVar(&s.profile, "profile", "", "directory for a CPU profile of the node under each load")
-	_ = f.Parse(args) // ends the program if it fails
+	_ = f.Parse(args) // exits on error
 	fmt.Printf("duolog bench   %s   %s %s   %d CPUs   GOMAXPROCS of the node: the same\n",
 		time.Now().Format("2006-01-02 15:04"), runtime.Version(), runtime.GOARCH, runtime.NumCPU())
 	if s.against != "" {
@@ -77,7 +77,7 @@ func Run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// wants says whether a measurement was asked for.
+// wants reports whether a measurement is selected.
 func (s *settings) wants(name string) bool {
 	return s.only == "" || slices.ContainsFunc(strings.Split(s.only, ","), func(p string) bool { return strings.HasPrefix(name, p) })
 }
@@ -88,7 +88,7 @@ type measurement struct {
 	run  func(ctx context.Context, s settings) error
 }
 
-// measurements are those of one binary, in the order in which they run.
+// measurements returns the single-binary measurements in execution order.
 func measurements() []measurement {
 	all := []measurement{{"start", measureStarts}}
 	for _, c := range courses {
@@ -115,7 +115,7 @@ func withNode(ctx context.Context, s settings, f func(n *node.Node) error) error
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that stays does no harm
+	defer func() { _ = os.RemoveAll(dir) }() // a leftover temporary directory is harmless
 	n, err := start(ctx, s.node(dir))
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func withNode(ctx context.Context, s settings, f func(n *node.Node) error) error
 	return n.Stop()
 }
 
-// node are the options of a node with its data in dir.
+// node returns the options of a node with its data in dir.
 func (s settings) node(dir string) node.Options {
 	args := append([]string{"--log-level=warn"}, strings.Fields(s.args)...)
 	if s.profile != "" {
@@ -147,7 +147,7 @@ func row(what, value, remark string) {
 	fmt.Println(strings.TrimRight(fmt.Sprintf("%-46s %26s   %s", what, value, remark), " "))
 }
 
-// profiled runs a load, and keeps a CPU profile of the node's part in it, if one is wanted.
+// profiled runs a workload and, if profiling is enabled, saves the node's CPU profile.
 func (s settings) profiled(ctx context.Context, n *node.Node, name string, load func() error) error {
 	var profiling errgroup.Group
 	if s.profile != "" {
@@ -159,7 +159,7 @@ func (s settings) profiled(ctx context.Context, n *node.Node, name string, load 
 	return profiling.Wait()
 }
 
-// saveProfile asks the node for a CPU profile of the load's middle.
+// saveProfile fetches a CPU profile from the node during the workload.
 func (s settings) saveProfile(ctx context.Context, n *node.Node, name string) error {
 	seconds := max(1, int(s.duration.Seconds())-1)
 	profile, err := node.Get(ctx, n.HTTP, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds))
@@ -169,7 +169,7 @@ func (s settings) saveProfile(ctx context.Context, n *node.Node, name string) er
 	return s.keep(name, profile)
 }
 
-// keep writes a profile into the folder for them.
+// writeProfile writes a profile to the profile directory.
 func (s settings) keep(name string, profile []byte) error {
 	if err := os.MkdirAll(s.profile, 0o755); err != nil {
 		return err

@@ -15,27 +15,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// compactedTopic is one that is filled, compacted and checked. Its one partition gets the records with numbers 0, 1, 2 …; the keys are drawn
-// at random, and each number always draws the same one.
+// compactedTopic is a topic that is filled, compacted and verified. Its single partition receives records numbered 0,
+// 1, 2 and so on. The key is a pseudorandom function of the number.
 type compactedTopic struct {
 	server *compactor
-	batch  int      // most bytes of a batch
+	batch  int      // maximum batch size in bytes
 	value  int      // bytes
 	newest []uint32 // by key: the number of its newest record, plus 1
 	next   uint32   // number of the next record
-	closed int64    // offset below which all is to be compacted
+	closed int64    // all offsets below this must be compacted
 }
 
 const compactedName = "compacted"
 
-// Sizes of a record's parts: its key, the number in its value, and what the format adds to both in a large batch.
+// Sizes of the key, the number in the value, and the per-record overhead in a large batch.
 const (
 	keyBytes    = 12
 	numberBytes = 4
 	frameBytes  = 11
 )
 
-// keyOf draws the key of a record (SplitMix64).
+// keyOf derives the key of a record from its number (SplitMix64).
 func (t *compactedTopic) keyOf(number uint32) int {
 	x := (uint64(number) + 1) * 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -43,14 +43,15 @@ func (t *compactedTopic) keyOf(number uint32) int {
 	return int((x ^ x>>31) % uint64(len(t.newest)))
 }
 
-// markKey is that of records which only begin a new segment. The newest one is never compacted, so the one before it stays, too.
+// markKey is the key of the marker records that force a segment roll. The newest marker is never compacted, so the
+// previous one also remains.
 const markKey = "mark"
 
 func (t *compactedTopic) client(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(options, kgo.SeedBrokers(t.server.kafka), kgo.ClientID("duolog-lab"))...)
 }
 
-// admin lets f administer the server.
+// admin calls f with an admin client for the server.
 func (t *compactedTopic) admin(f func(*kadm.Client) error) error {
 	client, err := t.client()
 	if err != nil {
@@ -75,7 +76,7 @@ func (t *compactedTopic) set(ctx context.Context, pairs ...string) error {
 	})
 }
 
-// Below a part of 1 that is dirty nothing is compacted, above 0 all is.
+// A dirty ratio of 1 disables compaction, and 0 compacts everything.
 const (
 	dirtyRatio = "min.cleanable.dirty.ratio"
 	never      = "1"
@@ -90,7 +91,7 @@ func (t *compactedTopic) create(ctx context.Context) error {
 	})
 }
 
-// underWay is how many records the producer has under way.
+// maxInFlight is the producer's limit on in-flight records.
 const underWay = 50_000
 
 // fill writes the next records.
@@ -141,14 +142,14 @@ func (t *compactedTopic) fill(ctx context.Context, count int64) error {
 	return t.endSegment(ctx, client)
 }
 
-// A segment lasts a week, or hardly any time, when it is to end.
+// segment.ms is a week, and is lowered briefly to force a segment roll.
 const (
 	segmentMs = "segment.ms"
 	aWeek     = 7 * 24 * time.Hour
 	aMoment   = 100 * time.Millisecond
 )
 
-// endSegment writes a mark into a segment of its own: no server compacts the newest one.
+// endSegment writes a marker to a new segment, because neither server compacts the active segment.
 func (t *compactedTopic) endSegment(ctx context.Context, client *kgo.Client) error {
 	if err := t.set(ctx, segmentMs, strconv.FormatInt(aMoment.Milliseconds(), 10)); err != nil {
 		return err
@@ -162,10 +163,10 @@ func (t *compactedTopic) endSegment(ctx context.Context, client *kgo.Client) err
 	return nil
 }
 
-// begin has the server compact what it has.
+// begin starts compaction.
 func (t *compactedTopic) begin(ctx context.Context) error { return t.set(ctx, dirtyRatio, always) }
 
-// done says whether everything is compacted.
+// done reports whether compaction is complete.
 func (t *compactedTopic) done(ctx context.Context) (done bool, err error) {
 	client, err := t.client()
 	if err != nil {
@@ -192,7 +193,8 @@ func (t *compactedTopic) wait(ctx context.Context) error {
 	}
 }
 
-// check reads everything back: the newest record of each key has to be there, and nothing else but the newest mark.
+// check reads the topic back. It must contain the newest record of each key and, apart from the newest marker, nothing
+// else.
 func (t *compactedTopic) check(ctx context.Context) (records int64, err error) {
 	client, err := t.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{compactedName: {0: kgo.NewOffset().AtStart()}}))
 	if err != nil {
@@ -215,7 +217,7 @@ func (t *compactedTopic) check(ctx context.Context) (records int64, err error) {
 			case string(r.Key) == markKey:
 				ended = r.Offset == t.closed
 				if marks++; marks > 2 {
-					err = errors.New("older marks are still there")
+					err = errors.New("old markers were not compacted")
 				}
 			case len(r.Value) != t.value:
 				err = fmt.Errorf("offset %d has a value of %d bytes", r.Offset, len(r.Value))
@@ -237,7 +239,7 @@ func (t *compactedTopic) check(ctx context.Context) (records int64, err error) {
 	return records, nil
 }
 
-// remove deletes a topic of the load.
+// remove deletes a workload topic.
 func (t *compactedTopic) remove(ctx context.Context, topic string) error {
 	return t.admin(func(a *kadm.Client) error {
 		_, err := a.DeleteTopic(ctx, topic)

@@ -17,43 +17,43 @@ import (
 // compaction is a comparison of how servers compact a topic.
 type compaction struct {
 	settings
-	gib     float64 // of the records that are written
+	gib     float64 // total size of the written records
 	keys    int64
 	batch   int     // bytes of a producer's batch
-	further float64 // GiB that are compacted while there is load
+	further float64 // GiB compacted under load
 
-	kafkaSettings string // further lines of Apache Kafka's configuration
+	kafkaSettings string // additional Apache Kafka properties
 }
 
-// versionsPerKey is how many records a key gets, so that one in so many is current in the end.
+// versionsPerKey is the number of records per key, of which one survives compaction.
 const versionsPerKey = 20
 
-// Compaction lets Apache Kafka and us compact the same records, one after the other, alone and under load.
+// Compaction measures Apache Kafka and then duolog compacting the same records, both idle and under load.
 func Compaction(ctx context.Context, args []string) error {
 	var c compaction
 	f := c.flags("compaction")
-	f.Float64Var(&c.gib, "gib", 1, "how much is written to each server, one after the other; the disk needs half more")
-	f.Int64Var(&c.keys, "keys", 0, "number of keys, each with 20 records; the records are as long as that leaves them (default: 500,000 for each GiB)")
-	f.IntVar(&c.batch, "batch", 64<<10, "most bytes of a producer's batch")
-	f.Float64Var(&c.further, "further-gib", 2, "how much is compacted beside each turn of load; it must take longer than the load")
+	f.Float64Var(&c.gib, "gib", 1, "GiB to write to each server in turn; needs 1.5 times as much disk space")
+	f.Int64Var(&c.keys, "keys", 0, "number of keys, each with 20 records; determines the record size (default: 500,000 per GiB)")
+	f.IntVar(&c.batch, "batch", 64<<10, "maximum producer batch size in bytes")
+	f.Float64Var(&c.further, "further-gib", 2, "GiB to compact during each workload run; the compaction must outlast the run")
 	f.DurationVar(&c.duration, "time", 5*time.Second, "how long each load of producers lasts")
-	f.IntVar(&c.rounds, "rounds", 3, "how often load without and with a compaction take turns; 0: no load")
+	f.IntVar(&c.rounds, "rounds", 3, "number of workload runs with and without compaction; 0 disables the workload")
 	f.StringVar(&c.only, "only", "", "only one server: kafka or duolog")
-	f.StringVar(&c.kafkaSettings, "kafka-settings", "", "further settings for Apache Kafka, one a line, such as log.cleaner.dedupe.buffer.size=402653184")
-	f.StringVar(&c.profile, "profile", "", "directory for a CPU profile of our node while it compacts")
-	_ = f.Parse(args) // ends the program if it fails
+	f.StringVar(&c.kafkaSettings, "kafka-settings", "", "additional Apache Kafka properties, one per line, such as log.cleaner.dedupe.buffer.size=402653184")
+	f.StringVar(&c.profile, "profile", "", "directory for a CPU profile of duolog during compaction")
+	_ = f.Parse(args) // exits on error
 	c.keys = cmp.Or(c.keys, int64(c.gib*500_000))
 	return c.run(ctx)
 }
 
-// compacted is what one server did.
+// compactionResult holds the measurements of one server.
 type compacted struct {
 	name       string
 	took, cpu  time.Duration
-	spaceAfter time.Duration // from the compaction's begin until the disk had its space back
+	spaceAfter time.Duration // from the start of compaction until disk space was reclaimed
 	idle, most int64         // resident bytes
-	disk, left int64         // bytes of its files before, and when the space was back
-	records    int64         // that were read back
+	disk, left int64         // disk usage before compaction and after reclamation
+	records    int64         // records read back
 	produce    meanwhile
 	consume    meanwhile
 }
@@ -92,7 +92,7 @@ func (c *compaction) records() int64 { return c.keys * versionsPerKey }
 
 func (c *compaction) recordBytes() int { return int(c.gib * (1 << 30) / float64(c.records())) }
 
-// measure fills a fresh server, lets it compact, and removes its data.
+// measure fills a fresh server, runs compaction and removes the server's data.
 func (c *compaction) measure(ctx context.Context, start func(context.Context) (*compactor, error)) (out compacted, err error) {
 	v, err := start(ctx)
 	if err != nil {
@@ -111,7 +111,7 @@ func (c *compaction) measure(ctx context.Context, start func(context.Context) (*
 	if out.disk, err = v.diskUsage(); err != nil {
 		return out, err
 	}
-	// What the producers needed is no part of the memory, and what they left in the kernel's cache makes nobody faster.
+	// Restart, so that memory used for producing is not counted and cached pages favor neither server.
 	syscall.Sync()
 	if err := v.restart(ctx); err != nil {
 		return out, err
@@ -162,10 +162,10 @@ func (c *compaction) compact(ctx context.Context, t *compactedTopic, out *compac
 	return errors.Join(err, profiled())
 }
 
-// meanwhile are the rates of a load in turns, without a compaction and with one.
+// loadImpact holds the rates of a workload in alternating runs with and without compaction.
 type meanwhile struct {
 	alone, beside []float64
-	missed        int // turns in which the compaction ended before the load did
+	missed        int // runs in which compaction finished before the workload
 }
 
 func (m *meanwhile) add(alone, beside float64, going bool) {
@@ -176,11 +176,11 @@ func (m *meanwhile) add(alone, beside float64, going bool) {
 	m.alone, m.beside = append(m.alone, alone), append(m.beside, beside)
 }
 
-// String tells the median rates, and the median of the turns' differences.
+// String formats the median rates and the median per-run difference.
 func (m *meanwhile) String() string {
 	if len(m.alone) == 0 {
 		if m.missed > 0 {
-			return "the compaction was over too soon"
+			return "compaction finished too early"
 		}
 		return "–"
 	}
@@ -191,7 +191,7 @@ func (m *meanwhile) String() string {
 	return fmt.Sprintf("%s/s → %s/s, %+.0f %%", short(median(m.alone)), short(median(m.beside)), median(change))
 }
 
-// underLoad lets producers and consumers of another topic take turns without and with a compaction.
+// underLoad runs producers and consumers on another topic, alternately with and without compaction.
 func (c *compaction) underLoad(ctx context.Context, t *compactedTopic, out *compacted) error {
 	v := t.server
 	for turn := range c.rounds {
@@ -203,7 +203,7 @@ func (c *compaction) underLoad(ctx context.Context, t *compactedTopic, out *comp
 			m, err := c.bench(ctx, &v.server, append([]string{what, "--topic", topic}, more...)...)
 			return m.PerSecond, err
 		}
-		var rates [2][2]float64 // of producers and consumers, alone and beside a compaction
+		var rates [2][2]float64 // produce and consume rates, without and with compaction
 		var going [2]bool
 		for i := range rates {
 			if i == 1 {

@@ -24,14 +24,14 @@ import (
 // A compactor is a server that compacts a topic.
 type compactor struct {
 	server
-	http  string // of ours alone
+	http  string // duolog only
 	start func(context.Context) error
 	// until is the offset below which partition 0 of a topic is compacted.
 	until func(ctx context.Context, client *kgo.Client, topic string) (int64, error)
 }
 
-// What both servers are told beside their defaults: to look soon whether there is work, and to give back soon what is free, so that waiting is
-// no part of the figures. Each compacts with its default of one thread.
+// Both servers check for work and reclaim space at short intervals, so that the results exclude waiting time. Each
+// compacts with its default of one thread.
 const (
 	cleanerBackoffMs  = "100"
 	retentionPeriodMs = "1000"
@@ -55,7 +55,7 @@ func (c *compaction) ours(ctx context.Context) (*compactor, error) {
 	return v, v.start(ctx)
 }
 
-// byLogDirs asks our node how far it is.
+// byLogDirs queries duolog's compaction progress with DescribeLogDirs.
 func byLogDirs(ctx context.Context, client *kgo.Client, topic string) (int64, error) {
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: topic, Partitions: []int32{0}}}
@@ -75,7 +75,7 @@ func byLogDirs(ctx context.Context, client *kgo.Client, topic string) (int64, er
 			}
 		}
 	}
-	return 0, fmt.Errorf("the node does not say how far topic %s is compacted", topic)
+	return 0, fmt.Errorf("the node reported no compaction progress for topic %s", topic)
 }
 
 func (c *compaction) kafka(ctx context.Context) (*compactor, error) {
@@ -105,7 +105,7 @@ func (c *compaction) kafka(ctx context.Context) (*compactor, error) {
 	return v, nil
 }
 
-// byCheckpoint reads how far Apache Kafka's cleaner is from the file in which it notes that for itself.
+// byCheckpoint reads the progress of Apache Kafka's log cleaner from its checkpoint file.
 func byCheckpoint(data, topic string) (int64, error) {
 	text, err := os.ReadFile(filepath.Join(data, "cleaner-offset-checkpoint"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,7 +119,7 @@ func byCheckpoint(data, topic string) (int64, error) {
 	return 0, err
 }
 
-// restart gives the server a process that has done nothing yet.
+// restart replaces the server's process with a fresh one.
 func (v *compactor) restart(ctx context.Context) error {
 	if err := v.stop(); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (v *compactor) say(format string, args ...any) {
 	fmt.Printf("%s   %-14s %s\n", time.Now().Format("15:04:05"), v.name, fmt.Sprintf(format, args...))
 }
 
-// diskUsage is what the server's files take on the disk: some are longer than what was written.
+// diskUsage returns the disk space allocated to the server's files. Some files are longer than their written data.
 func (v *compactor) diskUsage() (sum int64, err error) {
 	err = filepath.WalkDir(v.dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -150,7 +150,7 @@ func (v *compactor) diskUsage() (sum int64, err error) {
 	return sum, err
 }
 
-// ignoreMissing forgives that a running server removes files.
+// ignoreMissing ignores errors for files that the running server has removed.
 func ignoreMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -158,7 +158,7 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// rest waits until the server has done what it does after its start, such as files for the search by key.
+// awaitIdle waits until the server has finished its background work after startup, such as building the key index.
 func (v *compactor) rest(ctx context.Context) error {
 	const period, idle, most = 2 * time.Second, 40 * time.Millisecond, 2 * time.Minute
 	again := time.NewTicker(period)
@@ -185,7 +185,7 @@ const (
 	change     = 1 << 20
 )
 
-// settle waits until the server's files have stopped to shrink. It returns what they take, and when that was so for the first time.
+// settle waits until disk usage stops shrinking. It returns the final usage and the time at which it was first reached.
 func (v *compactor) settle(ctx context.Context, since time.Time) (left int64, after time.Duration, err error) {
 	again := time.NewTicker(settlePoll)
 	defer again.Stop()
@@ -207,7 +207,7 @@ func (v *compactor) settle(ctx context.Context, since time.Time) (left int64, af
 	}
 }
 
-// keepProfile keeps a CPU profile of our node, if one is wanted. Done waits for it.
+// keepProfile saves a CPU profile of duolog if profiling is enabled. The returned function waits for it.
 func (c *compaction) keepProfile(ctx context.Context, v *compactor) (done func() error) {
 	if c.profile == "" || v.http == "" {
 		return func() error { return nil }

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// A contender is a server before it runs.
+// A contender describes a server to be started and benchmarked.
 type contender struct {
 	name  string
 	start starter
@@ -18,7 +18,7 @@ type contender struct {
 // A starter runs a server with its files in settings.dir.
 type starter func(context.Context, settings) (*server, error)
 
-// enter starts a contender in a directory of its own.
+// startContender starts a contender in its own directory.
 func (s settings) enter(ctx context.Context, c contender) (v *server, err error) {
 	if s.dir, err = os.MkdirTemp(s.dir, "server-"); err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func (s settings) enter(ctx context.Context, c contender) (v *server, err error)
 	return v, nil
 }
 
-// ourNodes starts one node or a cluster, with flags of duolog start.
+// ourNodes starts a duolog node or cluster with the given `duolog start` flags.
 func ourNodes(count int, flags ...string) starter {
 	return func(ctx context.Context, s settings) (_ *server, err error) {
 		o := s.node(s.dir)

@@ -1,6 +1,6 @@
-// Package bench measures nodes, the real binary, on this machine: all of it in one run, so that ratios mean something where the
-// digits don't. One generator makes every load, `duolog bench`.
+// Package bench benchmarks the real binary on this machine. All measurements of a comparison are taken in one run, so
+// ratios are meaningful even when absolute numbers vary. `duolog bench` generates every workload.
 //
-// Run measures one binary, or two in turns; docs/benchmark-details.md is written by hand from it. Versus measures Apache Kafka and Apache
-// RocketMQ beside us, in turns, with and without fsync. Each of its parts (parts.go) writes a section of docs/benchmark-details.md.
+// Run measures one binary, or alternates between two. Versus alternates between Apache Kafka, Apache RocketMQ and
+// duolog, with and without fsync. Each of its parts (parts.go) writes a section of docs/benchmark-details.md.
 package bench

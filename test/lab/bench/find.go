@@ -20,16 +20,16 @@ const (
 	findQueues = 4
 	findBytes  = 1000
 	findTimes  = 300
-	findStripe = 64 // records in a row that go to one queue, as a partitioner does it without keys
+	findStripe = 64 // consecutive records per queue, like a sticky partitioner
 )
 
-// The reads of searches by key, as the node counts them.
+// findReads names the metrics that count the reads of key lookups.
 var findReads = []string{
 	"duolog_core_find_filter_reads_total", "duolog_core_find_row_reads_total", "duolog_core_find_batch_reads_total", "duolog_core_find_scans_total",
 }
 
-// measureFind fills a log of -log-gib with keyed records and asks for one key at a time over the RocketMQ protocol: for keys that
-// are there, and for keys that are not.
+// measureFind fills a log of -log-gib with keyed records and looks up single keys over the RocketMQ protocol, both
+// existing and missing ones.
 func measureFind(ctx context.Context, s settings) error {
 	return withNode(ctx, s, func(n *node.Node) error {
 		if _, err := createTopic(ctx, n, "find", findQueues); err != nil {
@@ -43,22 +43,22 @@ func measureFind(ctx context.Context, s settings) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = c.Close() }() // it only read
+		defer func() { _ = c.Close() }() // read-only client
 		began := time.Now()
 		if err := gathered(ctx, c, records); err != nil {
 			return err
 		}
-		row("keys are complete after the last record", fmt.Sprintf("%d ms", time.Since(began).Milliseconds()), fmt.Sprintf("%d records in %.1f GiB", records, s.logGiB))
+		row("key index complete after the last record", fmt.Sprintf("%d ms", time.Since(began).Milliseconds()), fmt.Sprintf("%d records in %.1f GiB", records, s.logGiB))
 		r := rand.New(rand.NewPCG(1, 2))
 		return errors.Join(
-			measureKeys(ctx, n, c, "one key that is there", 1, func() string { return keyOf(r.Int64N(records)) }),
-			measureKeys(ctx, n, c, "one key that is not there", 0, func() string { return keyOf(records + r.Int64N(1<<40)) }))
+			measureKeys(ctx, n, c, "lookup of an existing key", 1, func() string { return keyOf(r.Int64N(records)) }),
+			measureKeys(ctx, n, c, "lookup of a missing key", 0, func() string { return keyOf(records + r.Int64N(1<<40)) }))
 	})
 }
 
 func keyOf(i int64) string { return fmt.Sprintf("order-%d", i) }
 
-// fillWithKeys writes records, each with a key of its own, until they have so many bytes.
+// fillWithKeys writes records with unique keys up to the given total size.
 func fillWithKeys(ctx context.Context, n *node.Node, bytes int64) (int64, error) {
 	producer, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka), kgo.DefaultProduceTopic("find"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(20_000))
@@ -83,7 +83,7 @@ func fillWithKeys(ctx context.Context, n *node.Node, bytes int64) (int64, error)
 	return records, errors.Join(producer.Flush(ctx), failed)
 }
 
-// gathered waits until the last key is found: the node answers when it has looked at all that was written.
+// awaitIndexed waits until the last key is found. The node responds once it has indexed all written records.
 func gathered(ctx context.Context, c *client.Client, records int64) error {
 	for {
 		found, err := c.Find(ctx, "find", client.Query{Key: keyOf(records - 1), Max: 1})

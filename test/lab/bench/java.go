@@ -22,12 +22,12 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// javaPrograms lets Apache RocketMQ's own benchmark programs drive it, us and the null broker in turns.
+// javaPrograms runs Apache RocketMQ's benchmark programs against Apache RocketMQ, duolog and the null broker in turn.
 func (s settings) javaPrograms(ctx context.Context) (text string, err error) {
 	contenders := []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, ourAsync, ourSync, bareSync, null}
 	t := table{part: part{
-		title: "RocketMQ's own benchmark programs", servers: contenders, pairs: slices.Concat(defaults, []pair{{bareSync.name, 3, 0}, limit(4)}),
-		method: "Each program runs until it has compiled itself, and ten seconds more, which count. Apache RocketMQ has a turn beforehand to warm up.",
+		title: "RocketMQ benchmark programs", servers: contenders, pairs: slices.Concat(defaults, []pair{{bareSync.name, 3, 0}, limit(4)}),
+		method: "Each program runs until JIT compilation settles and is then measured for ten seconds. Apache RocketMQ gets a warm-up run.",
 	}}
 	servers, stop, err := s.enterAll(ctx, &t)
 	if err != nil {
@@ -52,30 +52,31 @@ func (s settings) javaPrograms(ctx context.Context) (text string, err error) {
 	return t.markdown(), nil
 }
 
-// A program is one of org.apache.rocketmq.example.benchmark; its load's first argument names it.
+// A program is a class in org.apache.rocketmq.example.benchmark, named by the first argument of its load.
 type program struct {
 	load
-	backlog bool           // it reads what preload has written, each time as a new group
-	rate    *regexp.Regexp // in what it prints
-	line    int            // the one that counts: before it the program compiles itself
+	backlog bool           // consumes the preloaded backlog, with a new group each run
+	rate    *regexp.Regexp // matches the rate in its output
+	line    int            // the output line to measure; earlier lines cover JIT warm-up
 }
 
 var programs = []program{
-	{load{name: "send 1000 B, 64 threads that wait", args: words("Producer -t bench -w 64 -s 1000"), bare: true}, false, sendRate, 4},
+	{load{name: "send 1000 B, 64 synchronous threads", args: words("Producer -t bench -w 64 -s 1000"), bare: true}, false, sendRate, 4},
 	{load{name: "push consumer, 100 B sent in batches of 32", args: words("Consumer -t backlog -p false")}, true, consumeRate, 3},
 }
 
-// compiling is how long a program runs before the ten seconds that count.
+// warmUp returns how long a program runs before the measured ten seconds.
 func (p *program) compiling() time.Duration { return time.Duration(p.line-1) * 10 * time.Second }
 
-// What the programs print every ten seconds, of the nine before: what was acknowledged or consumed, and not what failed.
+// Every ten seconds the programs print the rate of acknowledged or consumed messages over the last nine, excluding
+// failures.
 var (
 	sendRate    = regexp.MustCompile(`Send TPS: (\d+) `)
 	consumeRate = regexp.MustCompile(`Consume TPS: (\d+) `)
 )
 
-// drive lets a program drive the servers in turns, and returns the runs by server and round. The first server is Apache RocketMQ, which
-// has one more turn to warm up.
+// drive runs a program against each server in turn and returns the runs by server and round. The first server is Apache
+// RocketMQ, which gets an extra warm-up run.
 func (s settings) drive(ctx context.Context, servers []*server, p *program) (runs [][]measured, err error) {
 	runs, apache := make([][]measured, len(servers)), servers[0]
 	defer func() { err = errors.Join(err, resumeAll(ctx, servers)) }()
@@ -103,7 +104,7 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 	return runs, nil
 }
 
-// javaArgs start a program. Each turn of a consumer has a group of its own.
+// javaArgs returns the arguments that start a program. Each consumer run uses its own group.
 func (s settings) javaArgs(p *program, v *server, turn int) []string {
 	args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp", s.home.RocketMQ + "/*",
 		"org.apache.rocketmq.example.benchmark." + p.args[0], "-n", v.nameServer}, p.args[1:])
@@ -115,8 +116,8 @@ func (s settings) javaArgs(p *program, v *server, turn int) []string {
 
 func groupOf(turn int) string { return fmt.Sprint("bench", turn) }
 
-// startAtBacklog has a new group begin with the backlog's first message. Apache RocketMQ starts it there by itself only while that is in the page
-// cache, and else at the end (ConsumerManageProcessor.queryConsumerOffset).
+// startAtBacklog positions a new group at the first message of the backlog. By default Apache RocketMQ starts there
+// only while that message is in the page cache, and otherwise at the end (ConsumerManageProcessor.queryConsumerOffset).
 func startAtBacklog(ctx context.Context, nameServer, group string) error {
 	c, err := client.Dial(ctx, nameServer)
 	if err != nil {
@@ -129,7 +130,8 @@ func startAtBacklog(ctx context.Context, nameServer, group string) error {
 	return errors.Join(err, c.Close())
 }
 
-// run starts the program and returns the rate in its line. CPU is counted between that and the line before.
+// run starts the program and returns the rate from the measured output line. CPU time is counted from the previous line
+// to that one.
 func (p *program) run(ctx context.Context, v *server, args []string) (measured, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
@@ -143,7 +145,7 @@ func (p *program) run(ctx context.Context, v *server, args []string) (measured, 
 		return measured{}, err
 	}
 	defer func() {
-		_ = cmd.Process.Kill() // it would go on for ever
+		_ = cmd.Process.Kill() // it never exits by itself
 		_ = cmd.Wait()
 	}()
 	var said strings.Builder
@@ -174,17 +176,17 @@ func (p *program) run(ctx context.Context, v *server, args []string) (measured, 
 			return m, err
 		}
 		if m.PerSecond == 0 {
-			return m, fmt.Errorf("the program gets nothing done, so there is no ratio; it said: %s", &said)
+			return m, fmt.Errorf("the program made no progress; output: %s", &said)
 		}
 		m.What, m.Records = p.args[0], int64(m.PerSecond*time.Since(began).Seconds())
 		m.rss, err = v.resident()
 		return m, err
 	}
-	return measured{}, fmt.Errorf("the program ended; it said: %s", &said)
+	return measured{}, fmt.Errorf("the program exited; output: %s", &said)
 }
 
-// backlog is how many messages the consumers find: more than they read in half a minute. They are sent in batches, since each by
-// itself would take minutes.
+// backlog is the number of preloaded messages, more than the consumers read in 30 seconds. They are sent in batches,
+// because single sends would take minutes.
 const (
 	backlog = 10_240_000
 	batch   = 32
@@ -199,9 +201,9 @@ func preload(ctx context.Context, nameServer string) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
-	defer func() { _ = p.Shutdown() }() // everything has its answer
+	defer func() { _ = p.Shutdown() }() // all sends have completed
 	var senders errgroup.Group
-	const at = 16 // a time
+	const at = 16 // concurrent senders
 	for range at {
 		senders.Go(func() error {
 			for range backlog / batch / at {

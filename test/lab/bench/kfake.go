@@ -13,13 +13,13 @@ import (
 // KfakeCommand is the name of the lab's command that runs Kfake.
 const KfakeCommand = "kfake"
 
-// Kfake serves as franz-go's broker until ctx ends.
+// Kfake runs franz-go's test broker until ctx is canceled.
 func Kfake(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet(KfakeCommand, flag.ExitOnError)
-	address := f.String("kafka", "127.0.0.1:9092", "address for Kafka's clients")
-	dir := f.String("dir", "", "directory for its files; empty: it keeps all in memory")
-	syncs := f.Bool("sync", false, "sync each batch before the answer")
-	_ = f.Parse(args) // ends the program if it fails
+	address := f.String("kafka", "127.0.0.1:9092", "Kafka listener address")
+	dir := f.String("dir", "", "data directory; if empty, data is kept in memory")
+	syncs := f.Bool("sync", false, "sync each batch before responding")
+	_ = f.Parse(args) // exits on error
 	options := []kfake.Opt{
 		kfake.NumBrokers(1), kfake.DataDir(*dir),
 		kfake.ListenFn(func(network, _ string) (net.Listener, error) { return net.Listen(network, *address) }),

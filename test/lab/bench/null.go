@@ -8,8 +8,9 @@ import (
 	"github.com/duolog/duolog/test/lab/nullbroker"
 )
 
-// The null broker takes its turns beside the real ones. It shows how far ahead of the originals any broker can be with this client on this machine.
-// The bare broker shows that of one which keeps messages in a file, and does nothing else.
+// The null broker runs alongside the real brokers. It gives an upper bound on any broker's advantage over the Apache
+// brokers with this client and machine. The bare broker gives that bound for a broker that only stores messages in a
+// file.
 var (
 	bareAsync   = contender{"bare broker", bareBroker()}
 	bareSync    = contender{"bare broker that syncs", bareBroker("-sync")}
@@ -19,15 +20,16 @@ var (
 
 const nullName = "null broker"
 
-// limit is the column of the null broker, which is a part's last server, against its first.
+// limit returns the column that compares the null broker, a part's last server, with its first server.
 func limit(place int) pair { return pair{"limit: " + nullName, place, 0} }
 
-// limits are the columns of a part's last three servers, from this place on, against its first.
+// limits returns the columns that compare a part's last three servers, starting at index, with its first server.
 func limits(place int) []pair {
 	return []pair{{bareAsync.name, place, 0}, {bareSync.name, place + 1, 0}, limit(place + 2)}
 }
 
-// takes says that a server runs a load. The null broker has no disk, and no consumer gets from it what a producer has sent.
+// supports reports whether a server can run a load. The null broker has no disk and does not deliver produced records
+// to consumers.
 func (v *server) takes(l *load) bool {
 	switch v.name {
 	case nullName:

@@ -8,20 +8,20 @@ import (
 // A load is one row of a table.
 type load struct {
 	name    string
-	args    []string // of duolog bench; grpcAddress stands for the server's
-	fill    []string // a run that writes what this load and later ones read
-	cold    bool     // the files leave the kernel's cache first
-	half    bool     // at half of what the slowest server manages. It is never bulk: its p99 would be that of a machine which gives memory back
-	warm    bool     // each server does it first until its rate is steady
-	bulk    bool     // it fills the page cache by hundreds of MB a second; see warmer. If it writes, all topics go after each run
-	bare    bool     // the bare broker takes turns, too
-	long    bool     // it lasts longTimes as long as the others
-	flatOut bool     // its rate is given, but none that a server reaches: the one that it does reach is the result
+	args    []string // for duolog bench; grpcAddress is a placeholder for the server's address
+	fill    []string // writes the data that this and later loads read
+	cold    bool     // evict the files from the page cache first
+	half    bool     // run at half the slowest server's rate; never bulk, because freeing memory would distort p99
+	warm    bool     // warm up each server until its rate is steady
+	bulk    bool     // fills the page cache at hundreds of MB/s (see warmer); if it writes, all topics are deleted after each run
+	bare    bool     // also run against the bare broker
+	long    bool     // run longTimes as long as other loads
+	flatOut bool     // the target rate is unreachable; the achieved rate is the result
 }
 
 const grpcAddress = "ADDRESS"
 
-// A part is a section of docs/benchmarks.md: servers that take turns at some loads.
+// A part is a section of docs/benchmark-details.md: a set of servers that run the same loads in turn.
 type part struct {
 	name, title, method string
 	servers             []contender
@@ -29,16 +29,17 @@ type part struct {
 	loads               []load
 }
 
-// A pair is a column of ratios: one server against another, by their places in the part.
+// A pair is a column of ratios between two servers, given by their indexes in the part.
 type pair struct {
 	title      string
 	own, other int
 }
 
-// promises compare four servers: the original by default and with fsync, then ours without fsync and by default.
+// syncPairs compares four servers: the Apache broker by default and with fsync, then duolog without fsync and by
+// default.
 var promises = []pair{{"neither syncs", 2, 0}, {"both sync", 3, 1}, {"defaults: only duolog syncs", 3, 0}}
 
-// defaults compare three: the original by default, then ours without fsync and by default.
+// defaults compares three servers: the Apache broker by default, then duolog without fsync and by default.
 var defaults = []pair{{"neither syncs", 1, 0}, {"defaults: only duolog syncs", 2, 0}}
 
 var (
@@ -61,29 +62,30 @@ var (
 	produceMany  = load{name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16"), bulk: true}
 	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16"), bulk: true}
 	produceRead  = load{name: "produce 1000 B while a consumer reads", args: words("latency --topic latency --rate 1e8 --records 1000000"), bulk: true, flatOut: true, bare: true}
-	consumeCold  = load{name: "consume 1000 B, in no cache", args: consume.args, cold: true, bulk: true}
+	consumeCold  = load{name: "consume 1000 B, uncached", args: consume.args, cold: true, bulk: true}
 	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bare: true}
 	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true, bare: true}
 	consumeWide  = load{
-		name: "consume 64 partitions, in no cache", args: words("consume --topic wide"), cold: true, bulk: true,
+		name: "consume 64 partitions, uncached", args: words("consume --topic wide"), cold: true, bulk: true,
 		fill: words("produce --topic wide --records 1000000 --partitions 64"),
 	}
 
-	send        = load{name: "send 1000 B, 64 threads that wait", args: words("produce -p rocketmq"), warm: true, bare: true}
+	send        = load{name: "send 1000 B, 64 synchronous threads", args: words("produce -p rocketmq"), warm: true, bare: true}
 	sendAndPull = load{name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"), half: true, bare: true}
 	pull        = load{name: "consume 1000 B", args: words("consume -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true, bare: true}
 )
 
-// raw is a load without the client library's work for each record. It comes behind the load itself, which has filled the topic and warmed the servers.
+// raw returns a variant of a load that bypasses the client library's per-record work. It must follow the original load,
+// which fills the topic and warms up the servers.
 func raw(l load) load {
 	l.name, l.args, l.fill, l.warm = "raw: "+l.name, append(slices.Clone(l.args), "--raw"), nil, false
 	return l
 }
 
-// longTimes makes a load write several times what the kernel keeps waiting for the disk, which is a fifth of the memory.
+// longTimes makes a load write several times the kernel's dirty page limit, which is a fifth of memory.
 const longTimes = 10
 
-// sustained is a load that goes on until the page cache is no help.
+// sustained returns a variant of a load that runs until the page cache no longer helps.
 func sustained(l load) load {
 	l.long = true
 	return l
@@ -102,7 +104,7 @@ func smallBatches(l load) load {
 // Loads that write in bulk come before those that need a topic filled.
 var parts = []part{
 	{
-		name: "kafka", title: "Kafka's protocol", pairs: slices.Concat(promises, limits(4)),
+		name: "kafka", title: "Kafka protocol", pairs: slices.Concat(promises, limits(4)),
 		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync, bareAsync, bareSync, null},
 		loads: []load{
 			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany), raw(produceSmall),
@@ -110,39 +112,39 @@ var parts = []part{
 		},
 	},
 	{
-		name: "sustained", title: "Producing for longer",
-		method:  "These runs last ten times as long. They write more than the kernel lets wait for the disk, so Apache Kafka has to pay for its writes within the run.",
+		name: "sustained", title: "Sustained produce",
+		method:  "These runs last ten times as long. They exceed the kernel's dirty page limit, so Apache Kafka's writeback happens within the run.",
 		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{sustained(produceOne), sustained(produceMany)},
 	},
 	{
 		name: "batches", title: "Batches of 16 KiB",
-		method:  "That is the most that Java's producer makes by default. In the other sections a batch has up to 1 MB, as franz-go's have.",
+		method:  "16 KiB is the Java producer's default batch size. The other sections use franz-go's default of up to 1 MB.",
 		servers: []contender{apacheKafka, ourAsync, ourSync, bareAsync, bareSync, null}, pairs: slices.Concat(defaults, limits(3)),
 		loads: []load{smallBatches(produceOne), smallBatches(produceSmall), smallBatches(consume), consumeCold, smallBatches(consumeWide)},
 	},
 	{
 		name: "go", title: "Another broker in Go",
-		method:  "kfake is franz-go's broker, here with files. It is made for tests: one process, no replicas.",
+		method:  "kfake is franz-go's test broker, here with file storage. It runs in one process and has no replicas.",
 		servers: []contender{{"kfake", kfakeNode()}, {"kfake, `SyncWrites`", kfakeNode("-sync")}, ourAsync, ourSync}, pairs: promises,
 		loads: []load{produceOne, produceMany, produceSmall, consume},
 	},
 	{
-		name: "tls", title: "TLS and permissions",
-		method:  "Clients show a certificate, and one of 1,000 rules allows each request.",
-		servers: slices.Concat(secured, []contender{{ours + ", open", ourNodes(1)}, securedNull}),
-		pairs:   slices.Concat([]pair{{"duolog secured against open", 2, 3}}, defaults, []pair{limit(4)}),
+		name: "tls", title: "TLS and ACLs",
+		method:  "Clients present a certificate, and each request is authorized by one of 1,000 ACLs.",
+		servers: slices.Concat(secured, []contender{{ours + ", unsecured", ourNodes(1)}, securedNull}),
+		pairs:   slices.Concat([]pair{{"duolog secured vs. unsecured", 2, 3}}, defaults, []pair{limit(4)}),
 		loads:   []load{produceOne, raw(produceOne), consume},
 	},
 	{
-		name: "pinned", title: "TLS and permissions, with a CPU for the broker and one for its client",
+		name: "pinned", title: "TLS and ACLs, with one CPU each for broker and client",
 		servers: pinned(slices.Concat(secured, []contender{securedNull})...),
 		pairs:   slices.Concat(defaults, []pair{limit(3)}),
 		loads:   []load{produceOne, raw(produceOne), consume},
 	},
 	{
 		name: "transactions", title: "Kafka transactions of 100 records",
-		method:  "Each producer writes to four partitions, commits, waits for the answer and begins again.",
+		method:  "Each producer writes to four partitions, commits, waits for the response and starts the next transaction.",
 		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{
 			{name: "1000 B, 16 producers", args: words("transactions --clients 16"), warm: true},
@@ -151,7 +153,7 @@ var parts = []part{
 	},
 	{
 		name: "share", title: "Share groups",
-		method:  "Four members accept what each poll brings, and wait until the broker confirms it.",
+		method:  "Four members acknowledge the records of each poll and wait for the broker's confirmation.",
 		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{
 			{name: "100 B, in batches of 16 KiB", args: words("lease --topic small"), fill: words("produce --topic small --size 100 --batch 16384 --records 4000000"), warm: true},
@@ -159,7 +161,7 @@ var parts = []part{
 		},
 	},
 	{
-		name: "rocketmq", title: "RocketMQ's protocol", pairs: slices.Concat(promises, limits(4)),
+		name: "rocketmq", title: "RocketMQ protocol", pairs: slices.Concat(promises, limits(4)),
 		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync, bareAsync, bareSync, null},
 		loads: []load{
 			send, sendAndPull, pull,
@@ -168,16 +170,16 @@ var parts = []part{
 	},
 	{
 		name: "pop", title: "POP and gRPC",
-		method:  "Four consumers take 32 messages at a time and acknowledge each by a request of its own. RocketMQ's CPU and memory are those of broker and proxy.",
+		method:  "Four consumers receive 32 messages at a time and acknowledge each in a separate request. RocketMQ's CPU and memory include the proxy.",
 		servers: []contender{{"RocketMQ with its proxy", rocketMQWithProxy}, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{
 			{name: "POP 1000 B", args: words("lease -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true},
-			{name: "gRPC: send 1000 B, 64 threads that wait", args: words("produce -p rocketmq --grpc " + grpcAddress), warm: true},
+			{name: "gRPC: send 1000 B, 64 synchronous threads", args: words("produce -p rocketmq --grpc " + grpcAddress), warm: true},
 			{name: "gRPC: receive 1000 B", args: words("lease -p rocketmq --topic read --grpc " + grpcAddress), warm: true},
 		},
 	},
 	{
-		name: "cluster", title: "Three nodes, three replicas, by Kafka's protocol",
+		name: "cluster", title: "Three nodes, three replicas, Kafka protocol",
 		method:  "The null broker is one process, and replicates nothing.",
 		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ourAsync.name, ourNodes(clusterNodes, "--flush=async")}, ourCluster, null},
 		pairs:   slices.Concat(defaults, []pair{limit(3)}),

@@ -9,14 +9,14 @@ import (
 	"slices"
 )
 
-// pinned gives a server the first CPU and its client the second. Where they share both, a cheap server leaves time to its client, and an
-// expensive one takes it. Pinned, whoever needs more for a record sets the rate, as on two machines.
+// pinned pins a server to the first CPU and its client to the second. With shared CPUs, an efficient server leaves more
+// time for its client. With pinning, the side that needs more CPU per record limits the rate, as on two machines.
 func pinned(all ...contender) []contender {
 	all = slices.Clone(all)
 	for i, c := range all {
 		all[i].start = func(ctx context.Context, s settings) (*server, error) {
 			if runtime.NumCPU() < 2 {
-				return nil, errors.New("it takes two CPUs to give server and client one each")
+				return nil, errors.New("pinning the server and the client requires two CPUs")
 			}
 			v, err := c.start(ctx, s)
 			if err != nil {

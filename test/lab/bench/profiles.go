@@ -16,15 +16,15 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// A subject is a load of which the nodes' CPU is profiled, with their defaults.
+// A subject is a load under which nodes with default settings are CPU-profiled.
 type subject struct {
 	prefix  string // of the load's name
 	nodes   contender
 	load    load
-	program *program // if the client is one of RocketMQ's
+	program *program // set if the client is a RocketMQ benchmark program
 }
 
-// at gives a load its rate.
+// withRate returns the load with a target rate.
 func at(l load, rate string) load {
 	l.args = append(slices.Clone(l.args), "--rate", rate)
 	return l
@@ -53,11 +53,11 @@ var subjects = []subject{
 	{prefix: "Java: ", nodes: ourSync, load: programs[1].load, program: &programs[1]},
 }
 
-// profiles says of each subject where the nodes' CPU goes.
+// profiles reports the nodes' CPU breakdown for each subject.
 func (s settings) profiles(ctx context.Context) (string, error) {
 	var b strings.Builder
-	b.WriteString("### Where a node's CPU goes\n\nGo's CPU profile of each load, with duolog's defaults. Time in the kernel counts for the call that spends it.\n\n" +
-		"| load | client's CPU against the nodes' | the nodes' CPU |\n|---|---|---|\n")
+	b.WriteString("### CPU profiles\n\nGo's CPU profile of each load, with duolog's defaults. Kernel time is attributed to the calling function.\n\n" +
+		"| load | client CPU vs. node CPU | node CPU |\n|---|---|---|\n")
 	s.args += " --http-profile-enable"
 	var all []string
 	for _, subject := range subjects {
@@ -76,7 +76,7 @@ func (s settings) profiles(ctx context.Context) (string, error) {
 	if s.pgo == "" {
 		return b.String(), nil
 	}
-	sum, err := pprof(ctx, "-proto", append([]string{s.binary}, all...)) // else it would name the binary by its whole path
+	sum, err := pprof(ctx, "-proto", append([]string{s.binary}, all...)) // otherwise the profile contains the binary's full path
 	if err != nil {
 		return "", err
 	}
@@ -89,7 +89,7 @@ func pprof(ctx context.Context, format string, files []string) ([]byte, error) {
 	return cmd.Output()
 }
 
-// profileOf lets fresh nodes go through a load, and returns the files of their profiles and the last run.
+// profileOf runs a load on fresh nodes and returns their profile files and the last run.
 func (s settings) profileOf(ctx context.Context, subject subject) (files []string, m measured, err error) {
 	v, err := s.enter(ctx, subject.nodes)
 	if err != nil {
@@ -126,7 +126,7 @@ func (s settings) profileOf(ctx context.Context, subject subject) (files []strin
 	return files, m, nil
 }
 
-// profileWhile profiles each node for settings.duration, from some time after a run has begun.
+// profileWhile profiles each node for settings.duration, starting the given time after the run begins.
 func (s settings) profileWhile(ctx context.Context, v *server, after time.Duration, run func() (measured, error)) ([]string, measured, error) {
 	dir, err := os.MkdirTemp(s.dir, "profile-")
 	if err != nil {

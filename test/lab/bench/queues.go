@@ -10,34 +10,35 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// queueCounts are how many queues one node has, in turns of the same load.
+// queueCounts are the numbers of queues on one node that are compared under the same load.
 var queueCounts = []int{10, 10_000, 100_000}
 
-// topicQueues is the most that one topic gets.
+// topicQueues is the maximum number of queues per topic.
 const topicQueues = 10_000
 
-// queueLoad lets a batch hold as many records however few the queues are, and requests be alike: left to itself the client puts all that it has under
-// way, 20 MB, into one request over ten thousand queues, and has nothing left to send until that is answered.
+// queueLoad fixes the batch and request sizes, so that they do not depend on the queue count. Otherwise the client puts
+// all 20 MB of in-flight data into one request over 10,000 queues and stalls until the response arrives.
 var queueLoad = words("--batch 65536 --request 1048576")
 
-// rawQueueLoad has ten batches in a request, which ten queues can fill, and batches so small that a run reaches every queue.
+// rawQueueLoad sends ten batches per request, which ten queues can fill. The batches are small enough for a run to
+// reach every queue.
 var rawQueueLoad = words("--raw --batch 4200 --request 42000")
 
-// crowd is what many queues cost.
+// queuesResult holds the measurements with many queues.
 type crowd struct {
-	loads, raw [][][]measured // by server (ours, the null broker), queueCounts and round
-	idle       float64        // of a core, with all of them
+	loads, raw [][][]measured // by server (duolog, null broker), queue count and round
+	idle       float64        // idle CPU with all queues, as a fraction of a core
 	restart    time.Duration
 	rss        int64 // after the restart
 }
 
-// spread is the generator's arguments for a load over so many queues.
+// spread returns the generator's arguments for a load over count queues.
 func spread(count int, load []string) []string {
 	return append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
 		"--partitions", fmt.Sprint(min(count, topicQueues))}, load...)
 }
 
-// overQueues lets the same load over few and over many queues take turns, and returns the runs by server, count and round.
+// overQueues alternates the same load between queue counts and returns the runs by server, count and round.
 func (s settings) overQueues(ctx context.Context, servers []*server, counts []int, load []string) ([][][]measured, error) {
 	runs := make([][][]measured, len(servers))
 	warmers := make([][]warmer, len(servers))
@@ -63,7 +64,7 @@ func (s settings) overQueues(ctx context.Context, servers []*server, counts []in
 	return runs, nil
 }
 
-// queueTurns are how often the loads of measureQueues take turns, so that the machine's moods hit all.
+// queueTurns is the number of rounds in measureQueues. Alternating spreads machine noise over all loads.
 const queueTurns = 5
 
 // measureQueues writes the same batches over ten queues and over ten thousand.
@@ -73,7 +74,7 @@ func measureQueues(ctx context.Context, s settings) error {
 		for _, requests := range []struct {
 			load   []string
 			remark string
-		}{{queueLoad, "requests of 1 MiB at most"}, {queueLoad[:2], "requests as large as the client likes"}} {
+		}{{queueLoad, "requests of 1 MiB at most"}, {queueLoad[:2], "unlimited request size"}} {
 			runs, err := s.overQueues(ctx, []*server{serverOf(n)}, queueCounts[:2], requests.load)
 			if err != nil {
 				return err
@@ -88,7 +89,7 @@ func measureQueues(ctx context.Context, s settings) error {
 	})
 }
 
-// manyQueues writes the same batches over few and over many queues of one node, leaves it alone, and starts it again.
+// manyQueues writes the same batches over few and many queues of one node, measures the idle node, and restarts it.
 func (s settings) manyQueues(ctx context.Context) (c crowd, err error) {
 	dir, err := os.MkdirTemp(s.dir, "queues-")
 	if err != nil {
@@ -113,7 +114,7 @@ func (s settings) manyQueues(ctx context.Context) (c crowd, err error) {
 		return c, err
 	}
 	const rest, alone = 5 * time.Second, 10 * time.Second
-	time.Sleep(rest) // what the load left to do gets done
+	time.Sleep(rest) // let background work finish
 	before, err := n.CPU()
 	if err != nil {
 		return c, err

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// A table is what the servers of a part did.
+// A table holds the results of a part.
 type table struct {
 	part
 	idle []int64        // resident bytes before the first load, by server
@@ -26,10 +26,10 @@ func (t *table) slowest(row int) float64 {
 	return slices.MinFunc(ran, func(a, b measured) int { return cmp.Compare(a.PerSecond, b.PerSecond) }).PerSecond
 }
 
-// paced says that the rate was given, and the latency is the result.
+// paced reports whether the rate was fixed, so that latency is the result.
 func (m *measured) paced() bool { return m.What == "latency" || m.What == "delay" }
 
-// figure is what a run is judged by.
+// score returns the value by which runs are compared.
 func (m *measured) figure() float64 {
 	if m.paced() {
 		return max(m.Latency.P99, .001)
@@ -37,7 +37,7 @@ func (m *measured) figure() float64 {
 	return m.PerSecond
 }
 
-// medians picks the run of each server whose rate, or, where the rate was given, whose p99 lies in the middle.
+// medians picks each server's run with the median rate, or with the median p99 if the rate was fixed.
 func medians(rows [][]measured) []measured {
 	picked := make([]measured, len(rows))
 	for i, runs := range rows {
@@ -50,12 +50,14 @@ func medians(rows [][]measured) []measured {
 	return picked
 }
 
-// A part's section of the page stands between two marks.
-func beginMark(part string) string { return "<!-- " + part + ": written by make bench SUITE=peers -->\n" }
+// Each part's section of the page is delimited by two markers.
+func beginMark(part string) string {
+	return "<!-- " + part + ": written by make bench SUITE=peers -->\n"
+}
 
 const endMark = "<!-- end -->"
 
-// publish prints a part's text with its method, and puts both into the page.
+// publish prints a part's results and method, and writes both to the page.
 func (s settings) publish(part, text string) error {
 	text += fmt.Sprintf("\n`make bench SUITE=peers PEERSFLAGS='-only %s -rounds %d -time %v'` on %s, with %s.\n",
 		part, s.rounds, s.duration, time.Now().Format("2006-01-02"), machine())
@@ -70,12 +72,12 @@ func (s settings) publish(part, text string) error {
 	before, rest, _ := strings.Cut(string(page), beginMark(part))
 	_, after, ok := strings.Cut(rest, endMark)
 	if !ok {
-		return fmt.Errorf("%s lacks the marks between which part %s goes", s.document, part)
+		return fmt.Errorf("%s has no markers for part %s", s.document, part)
 	}
 	return os.WriteFile(s.document, []byte(before+beginMark(part)+"\n"+text+"\n"+endMark+after), 0o644)
 }
 
-// markdown is two tables: the ratios, and the figures behind them.
+// markdown renders two tables: the ratios and the underlying measurements.
 func (t *table) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "### %s\n\n", t.title)
@@ -104,11 +106,11 @@ func (t *table) writeRatios(b *strings.Builder) {
 }
 
 func (t *table) writeFigures(b *strings.Builder) {
-	b.WriteString("| load, and its client's arguments |")
+	b.WriteString("| load and client arguments |")
 	for _, v := range t.servers {
 		fmt.Fprintf(b, " %s |", v.name)
 	}
-	fmt.Fprintf(b, " client's limit |\n|---|---|%s\n", strings.Repeat("---|", len(t.servers)))
+	fmt.Fprintf(b, " client limit |\n|---|---|%s\n", strings.Repeat("---|", len(t.servers)))
 	most := make([]int64, len(t.servers))
 	for i, l := range t.loads {
 		fmt.Fprintf(b, "| %s: `%s` |", l.name, strings.Join(l.args, " "))
@@ -121,7 +123,7 @@ func (t *table) writeFigures(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, " %s |\n", typical[t.pairs[0].own].clientLimit())
 	}
-	b.WriteString("| resident memory: idle, and the most after a run |")
+	b.WriteString("| resident memory: idle, maximum after a run |")
 	for j := range t.servers {
 		fmt.Fprintf(b, " %d, %d MiB |", t.idle[j]>>20, most[j]>>20)
 	}
@@ -145,7 +147,7 @@ func against(own, other []measured) string {
 	return text
 }
 
-// cell is what one server did: rate or latency, and its CPU for a record.
+// cell formats one server's result: rate or latency, and CPU time per record.
 func (m *measured) cell() string {
 	if m.What == "" {
 		return "–"
@@ -158,7 +160,7 @@ func (m *measured) cell() string {
 		text = fmt.Sprintf("p50 %.1f, p99 %.1f ms at %s", m.Latency.P50, m.Latency.P99, text)
 	}
 	if m.Refused > 0 {
-		text += fmt.Sprintf(", %d sends refused as busy", m.Refused)
+		text += fmt.Sprintf(", %d sends rejected as busy", m.Refused)
 	}
 	return text
 }
@@ -175,7 +177,7 @@ func (m *measured) clientLimit() string {
 	return short(float64(cmp.Or(m.Transactions, m.Records))*float64(cpus)/m.clientCPU.Seconds()) + "/s"
 }
 
-// short writes a rate as people read it.
+// short formats a rate with a k or M suffix.
 func short(n float64) string {
 	switch {
 	case n >= 1e6:
@@ -190,7 +192,7 @@ func short(n float64) string {
 
 func (c *crowd) markdown() string {
 	var b strings.Builder
-	b.WriteString("### Many queues on one node\n\n| load | duolog | against 10 queues | null broker | against 10 queues |\n|---|---|---|---|---|\n")
+	b.WriteString("### Many queues on one node\n\n| load | duolog | vs. 10 queues | null broker | vs. 10 queues |\n|---|---|---|---|---|\n")
 	for _, l := range []struct {
 		name string
 		runs [][][]measured
@@ -213,7 +215,7 @@ func (c *crowd) markdown() string {
 	return b.String()
 }
 
-// machine says what all of it ran on.
+// machine describes the hardware.
 func machine() string {
 	model, memory := "an unknown processor", ""
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
@@ -230,7 +232,7 @@ func machine() string {
 	return fmt.Sprintf("%d CPUs (%s)%s for clients and servers", runtime.NumCPU(), model, memory)
 }
 
-// versions say what was compared; the originals' stand in the recipes of their installation.
+// versions describes the compared versions. The Apache versions come from their installation recipes.
 func versions(binary string) string {
 	return fmt.Sprintf("%s, Apache Kafka %s and RocketMQ %s with their defaults and 1 GiB of heap",
 		ownVersion(binary), clients.Version("kafka"), clients.Version("rocketmq"))
@@ -241,5 +243,5 @@ func ownVersion(binary string) string {
 	if err != nil {
 		own = []byte(ours)
 	}
-	return fmt.Sprintf("%s (fsync before every answer), %s", strings.TrimSpace(string(own)), runtime.Version())
+	return fmt.Sprintf("%s (fsync before every response), %s", strings.TrimSpace(string(own)), runtime.Version())
 }

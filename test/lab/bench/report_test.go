@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// did are rounds at some rates, each of one second with one second of CPU. Latencies have this p99 in ms.
+// fakeRuns returns rounds at the given rates and p99 latency (ms). Each lasts one second and uses one second of CPU.
 func did(what string, p99 float64, rates ...float64) (runs []measured) {
 	for _, rate := range rates {
 		m := measured{cpu: time.Second, clientCPU: time.Second, rss: int64(rate) << 10, Result: workload.Result{
@@ -25,7 +25,7 @@ func did(what string, p99 float64, rates ...float64) (runs []measured) {
 	return runs
 }
 
-// Ratios pair the runs of one round, so that a slow minute hits both.
+// Ratios compare runs of the same round, so that a slow period affects both servers.
 func TestTableTellsMediansAndSpread(t *testing.T) {
 	text := (&table{
 		part: part{

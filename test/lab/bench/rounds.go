@@ -9,13 +9,13 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// A course is what one fresh node goes through, load after load.
+// A scenario is a sequence of loads that run on one fresh node.
 type course struct {
 	name  string
 	loads []load
 }
 
-// courses are the loads of `make bench`.
+// scenarios are the loads of `make bench`.
 var courses = []course{
 	{"kafka", []load{
 		{name: "1 producer, 1000 B", args: []string{"produce"}},
@@ -38,14 +38,14 @@ var courses = []course{
 	}},
 	{"cold", []load{
 		{name: "1 producer, 1 GB", args: []string{"produce", "--records", "1000000", "--time", "1h"}},
-		{name: "consume 1 GB that is in no cache", args: []string{"consume"}, cold: true},
+		{name: "consume 1 GB, uncached", args: []string{"consume"}, cold: true},
 	}},
 	{"rocketmq", []load{
-		{name: "RocketMQ: 64 senders that wait, 1000 B", args: []string{"produce", "-p", "rocketmq"}},
+		{name: "RocketMQ: 64 synchronous senders, 1000 B", args: []string{"produce", "-p", "rocketmq"}},
 		{name: "RocketMQ: pull 1000 B", args: []string{"consume", "-p", "rocketmq"}},
 	}},
 	{"rocketmq", []load{
-		{name: "RocketMQ: 1024 sends under way, 1000 B", args: []string{"produce", "-p", "rocketmq", "--in-flight", "1024"}},
+		{name: "RocketMQ: 1024 sends in flight, 1000 B", args: []string{"produce", "-p", "rocketmq", "--in-flight", "1024"}},
 		{name: "RocketMQ: pull 1000 B, sent so", args: []string{"consume", "-p", "rocketmq"}},
 	}},
 	{"share", []load{
@@ -53,11 +53,11 @@ var courses = []course{
 		{name: "share group, 100 B", args: words("lease")},
 	}},
 	{"pop", []load{
-		{name: "RocketMQ: 256 senders that wait, 1000 B", args: words("produce -p rocketmq --clients 4")},
+		{name: "RocketMQ: 256 synchronous senders, 1000 B", args: words("produce -p rocketmq --clients 4")},
 		{name: "RocketMQ: POP 1000 B", args: words("lease -p rocketmq")},
 	}},
 	{"grpc", []load{
-		{name: "gRPC: 64 senders that wait, 1000 B", args: words("produce -p rocketmq --grpc " + grpcAddress)},
+		{name: "gRPC: 64 synchronous senders, 1000 B", args: words("produce -p rocketmq --grpc " + grpcAddress)},
 		{name: "gRPC: receive 1000 B", args: words("lease -p rocketmq --grpc " + grpcAddress)},
 	}},
 	{"delay", []load{
@@ -65,7 +65,8 @@ var courses = []course{
 	}},
 }
 
-// waiting is many small producers: each has a connection of its own and waits for every record's answer.
+// synchronous returns a load of many small producers. Each has its own connection and waits for the response to every
+// record.
 func waiting(producers int) load {
 	return load{
 		name: fmt.Sprintf("%d × one 1000 B record at a time", producers),
@@ -73,7 +74,7 @@ func waiting(producers int) load {
 	}
 }
 
-// run lets a fresh node go through a course, and returns what each load did.
+// run executes the scenario on a fresh node and returns the result of each load.
 func (c *course) run(ctx context.Context, s settings) ([]measured, error) {
 	var all []measured
 	err := withNode(ctx, s, func(n *node.Node) error {
@@ -138,8 +139,8 @@ func (m *measured) print(what string) {
 	row(what, fmt.Sprintf("%.0f records/s", m.PerSecond), remark)
 }
 
-// compareBinaries lets two binaries take turns at each course, each time with a fresh node, and prints a line for each load. The one
-// generator is -binary's.
+// compareBinaries alternates two binaries on each scenario, with a fresh node each time, and prints a line per load.
+// Both use -binary as the generator.
 func (s settings) compareBinaries(ctx context.Context) error {
 	fmt.Printf("%s, and against it %s; medians of %d rounds in turns\n\n", s.binary, s.against, s.rounds)
 	fmt.Printf("%-42s %24s   %-28s %s\n", "", "µs CPU/record", "CPU: ratio (of the rounds)", "rate: ratio")
@@ -150,7 +151,7 @@ func (s settings) compareBinaries(ctx context.Context) error {
 		var runs [2][][]measured // by binary, round and load
 		for round := range s.rounds {
 			for turn := range runs {
-				which := (turn + round) % len(runs) // whoever is second finds a warmer machine
+				which := (turn + round) % len(runs) // alternate the order: the second run finds a warmer machine
 				other := s
 				other.binary, other.generator = [2]string{s.binary, s.against}[which], s.binary
 				m, err := c.run(ctx, other)

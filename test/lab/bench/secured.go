@@ -16,10 +16,11 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// securedListener asks for client certificates and rules. Beside it stays an open listener, whose anonymous clients are super users and make the rules.
+// securedListener requires client certificates and ACLs. A second, unsecured listener treats anonymous clients as super
+// users and is used to create the ACLs.
 type securedListener struct {
 	address    string
-	properties []string // the same for Apache Kafka and us
+	properties []string // the same for Apache Kafka and duolog
 	flags      []string // of the generator
 }
 
@@ -50,7 +51,7 @@ func newSecuredListener(dir string) (*securedListener, error) {
 
 const ruleCount = 1000
 
-// use makes the rules, and turns the generator to the secured listener.
+// use creates the ACLs and points the generator at the secured listener.
 func (l *securedListener) use(ctx context.Context, v *server) (*server, error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(v.kafka))
 	if err != nil {

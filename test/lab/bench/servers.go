@@ -17,19 +17,19 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// A server is one that is measured.
+// A server is a running broker under test.
 type server struct {
 	name                    string
-	kafka, nameServer, grpc string   // addresses, as far as it has them
-	http                    []string // of our nodes
-	open                    string   // where kafka is secured: an address of Kafka's protocol that is not
-	flags                   []string // that the generator needs to connect
-	clientBy                []string // the command that runs the generator, if it is pinned
+	kafka, nameServer, grpc string   // addresses; empty if not supported
+	http                    []string // of the duolog nodes
+	open                    string   // an unsecured Kafka address, if kafka is secured
+	flags                   []string // generator flags needed to connect
+	clientBy                []string // command prefix that pins the generator
 	jvm                     bool
-	restless                bool // it takes a tenth of a processor when idle, so it is stopped while others have their turns
+	restless                bool // uses a tenth of a CPU when idle, so it is suspended while other servers run
 	stopped                 bool
-	sham                    bool   // it is the null broker or the bare one
-	dir                     string // its files
+	sham                    bool   // the null broker or the bare broker
+	dir                     string // data directory
 	pids                    []int  // of its nodes
 	stop                    func() error
 }
@@ -46,7 +46,7 @@ func (v *server) cpu() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// resident is the memory that its nodes have.
+// resident returns the total resident memory of the server's nodes.
 func (v *server) resident() (sum int64, err error) {
 	for _, pid := range v.pids {
 		now, _, err := node.MemoryOf(pid)
@@ -60,7 +60,7 @@ func (v *server) resident() (sum int64, err error) {
 
 const ours = "duolog"
 
-// serverOf is running nodes of ours.
+// serverOf wraps running duolog nodes as a server.
 func serverOf(nodes ...*node.Node) *server {
 	first := nodes[0]
 	v := &server{name: ours, kafka: first.Kafka, nameServer: first.NameServer, grpc: first.GRPC, stop: func() error { return node.StopAll(nodes) }}
@@ -70,7 +70,8 @@ func serverOf(nodes ...*node.Node) *server {
 	return v
 }
 
-// startLab runs this program again as the server, whose CPU is then counted by itself. It waits for the address that is bound last.
+// startLab runs the server in a new process of this program, so that its CPU time is measured separately. It waits for
+// the address that is bound last.
 func (v *server) startLab(ctx context.Context, last string, args []string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -78,14 +79,14 @@ func (v *server) startLab(ctx context.Context, last string, args []string) error
 	}
 	cmd := exec.Command(self, args...)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, node.DieWithParent()
-	cmd.Env = append(os.Environ(), "GOGC=400") // as a node with a small heap
+	cmd.Env = append(os.Environ(), "GOGC=400") // same as a node with a small heap
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	v.pids = []int{cmd.Process.Pid}
 	v.stop = func() error {
 		err := cmd.Process.Kill()
-		_ = cmd.Wait() // it says that it was killed
+		_ = cmd.Wait() // reports the kill signal
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
@@ -97,8 +98,8 @@ func (v *server) startLab(ctx context.Context, last string, args []string) error
 		select {
 		case <-time.After(20 * time.Millisecond):
 		case <-ctx.Done():
-			_ = v.stop() // it may be gone
-			return fmt.Errorf("%s takes no connections: %w", v.name, ctx.Err())
+			_ = v.stop() // it may have exited
+			return fmt.Errorf("%s is not accepting connections: %w", v.name, ctx.Err())
 		}
 	}
 }
@@ -127,8 +128,8 @@ type measured struct {
 
 func (m *measured) cpuPerMillion() float64 { return m.cpu.Seconds() / float64(max(m.Records, 1)) * 1e6 }
 
-// bench runs the generator against a server, which finds the disk idle: who does not wait for it leaves a gigabyte to be written in the
-// next one's turn.
+// bench runs the generator against a server. It syncs the disk first, because a server without fsync leaves a gigabyte
+// of writeback for the next server's run.
 func (s settings) bench(ctx context.Context, v *server, args ...string) (measured, error) {
 	syscall.Sync()
 	before, err := v.cpu()

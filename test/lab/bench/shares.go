@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// chores name what a node does, by parts of the names of its functions. A sample counts for the innermost function that has a chore.
+// activities classify a node's work by substrings of function names. A sample is attributed to the innermost matching
+// function.
 var chores = []struct{ name, functions string }{
 	{"memory", "runtime.mallocgc runtime.gcBgMarkWorker runtime.bgsweep runtime.bgscavenge runtime._GC"},
-	{"switching goroutines", "runtime.mcall runtime.schedule runtime.ready runtime.wakep runtime.mstart runtime.exitsyscall runtime._System"},
+	{"goroutine scheduling", "runtime.mcall runtime.schedule runtime.ready runtime.wakep runtime.mstart runtime.exitsyscall runtime._System"},
 	{"checksums", "hash/crc32. internal/crc32c."},
 	{"AES-GCM", "/gcm."},
 	{"syncing", "vfs.(*diskFile).Sync"},
@@ -20,20 +21,21 @@ var chores = []struct{ name, functions string }{
 	{"reading files", "vfs.(*diskFile).ReadAt .loadHugePages segment.(*direct).read"},
 	{"reading sockets", "nowait.(*socket).Read net.(*netFD).Read wire.(*Conn).ReadFrame"},
 	{"writing sockets", "nowait.(*socket).write net.(*netFD).Write net.(*netFD).writeBuffers"},
-	{"checking records", ".checkRecords"},
-	{"headers of requests", "remoting.Decode remoting.AppendFrame remoting.appendJSONHeader pkg/kmsg."},
+	{"validating records", ".checkRecords"},
+	{"request headers", "remoting.Decode remoting.AppendFrame remoting.appendJSONHeader pkg/kmsg."},
 	{"converting messages", ".buildBatch .EachMessage"},
 	{"finding batches", "rocketcore.(*Store).Read"},
-	{"the index of keys", "internal/keyindex."},
+	{"key index", "internal/keyindex."},
 	{"checkpoints", "raftlog.(*saver)"},
 	{"applying entries", "raftlog.(*applier)"},
-	{"rounds of the log", "raftlog.(*host) raftlog.(*writer) rocketcore.(*Store).Append protocol/peer."},
+	{"raft loop", "raftlog.(*host) raftlog.(*writer) rocketcore.(*Store).Append protocol/peer."},
 }
 
-// leastShare is the smallest share of a chore that is named, in percent.
+// minShare is the smallest share, in percent, for which an activity is listed.
 const leastShare = 5
 
-// shares sums up the output of go tool pprof -traces: samples between dashed lines, each its time and its functions from the innermost on.
+// shares summarizes the output of go tool pprof -traces. Dashed lines separate the samples, and each sample has a
+// duration and a stack, innermost function first.
 func shares(traces string) string {
 	spent, total := map[string]time.Duration{}, time.Duration(0)
 	for sample := range strings.SplitSeq(traces, "-----------+") {
@@ -54,7 +56,7 @@ func shares(traces string) string {
 			named, rest = append(named, fmt.Sprintf("%s %d %%", name, share)), rest-share
 		}
 	}
-	return strings.Join(append(named, fmt.Sprintf("the rest %d %%", rest)), ", ")
+	return strings.Join(append(named, fmt.Sprintf("other %d %%", rest)), ", ")
 }
 
 func choreOf(stack []string) string {

@@ -18,7 +18,7 @@ Duration: 2s, Total samples = 2s (100%)
      260ms   main.main
 -----------+-------------------------------------------------------
 `
-	if got, want := shares(traces), "syncing 60 %, rounds of the log 25 %, the rest 15 %"; got != want {
+	if got, want := shares(traces), "syncing 60 %, raft loop 25 %, other 15 %"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// idle is how long a node is left alone before its memory is read.
+// idle is how long a node idles before its memory is read.
 const idle = 3 * time.Second
 
-// measureStarts starts empty nodes, and looks at what one that does nothing takes.
+// measureStarts measures the startup time and idle resource usage of empty nodes.
 func measureStarts(ctx context.Context, s settings) error {
 	var took []time.Duration
 	var cpu time.Duration
@@ -54,7 +54,7 @@ func measureRestart(ctx context.Context, s settings) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that stays does no harm
+	defer func() { _ = os.RemoveAll(dir) }() // a leftover temporary directory is harmless
 	n, err := start(ctx, s.node(dir))
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func measureRestart(ctx context.Context, s settings) error {
 		n.Kill()
 		return err
 	}
-	rss, peak, _ := n.RSS() // shown beside, never decisive
+	rss, peak, _ := n.RSS() // informational only
 	n.Kill()
 	l.print(fmt.Sprintf("filling %.1f GiB, 1 KB records, 16 queues", s.logGiB))
 	row("memory under that load", fmt.Sprintf("%d MiB", rss>>20), fmt.Sprintf("peak %d MiB", peak>>20))

@@ -13,19 +13,21 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// kafkaPromptRemoval has Apache Kafka remove the files of a deleted topic at once, and not in another server's turn.
+// kafkaPromptRemoval makes Apache Kafka remove a deleted topic's files immediately instead of during another server's
+// run.
 const kafkaPromptRemoval = "log.segment.delete.delay.ms=0"
 
 const (
-	// tidyBytes is more than a log without topics keeps: ours has a segment, the one before, and two spare ones. Each node has a log for each node.
+	// tidyBytes exceeds the size of a log without topics: duolog keeps the active segment, the previous one and two
+	// spares. Each node has one log per node.
 	tidyBytes = 1100 << 20
-	// tidyRest is how long no file has gone when all have.
+	// tidyRest is the period without deletions after which removal counts as complete.
 	tidyRest     = 2 * time.Second
 	tidyPatience = 2 * time.Minute
 )
 
-// tidy deletes a server's topics, and waits until their files are gone. A run writes gigabytes. Were they kept, the disk would fill up, and later
-// runs would get blocks that a virtual disk has never stored, at a tenth of the speed.
+// tidy deletes a server's topics and waits until their files are removed. A run writes gigabytes. Keeping them would
+// fill the disk, and later runs would write to new virtual disk blocks at a tenth of the speed.
 func (v *server) tidy(ctx context.Context) (err error) {
 	if v.sham {
 		return nil
@@ -46,7 +48,7 @@ func (v *server) tidy(ctx context.Context) (err error) {
 	if err = cmp.Or(err, deleted.Error()); err != nil {
 		return fmt.Errorf("%s: deleting topics: %w", v.name, err)
 	}
-	if len(v.http) > 0 { // ours, and only for now: during a run, retention would copy new records out of the segment that they share with deleted ones
+	if len(v.http) > 0 { // duolog only, and temporarily: during a run, retention would copy new records out of segments shared with deleted ones
 		if err := alter(ctx, admin, kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("100")}); err != nil {
 			return err
 		}

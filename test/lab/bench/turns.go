@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// compare starts a part's servers and lets them take turns at every load.
+// compare starts a part's servers and runs every load against each in turn.
 func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 	t = &table{part: p}
 	servers, stop, err := s.enterAll(ctx, t)
@@ -44,7 +44,7 @@ func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 	return t, nil
 }
 
-// enterAll starts a table's servers, and notes their memory. Stop ends them and removes their files.
+// startServers starts a table's servers and records their memory usage. stop stops them and removes their files.
 func (s settings) enterAll(ctx context.Context, t *table) (servers []*server, stop func() error, err error) {
 	var started []*server
 	stop = func() (err error) {
@@ -68,7 +68,7 @@ func (s settings) enterAll(ctx context.Context, t *table) (servers []*server, st
 	return started, stop, nil
 }
 
-// timed is a load's arguments with its time, if it takes one.
+// timed returns a load's arguments with the duration, if the load accepts one.
 func timed(args []string, d time.Duration) []string {
 	if args[0] == "consume" {
 		return args
@@ -76,7 +76,8 @@ func timed(args []string, d time.Duration) []string {
 	return append(slices.Clone(args), "--time", d.String())
 }
 
-// takeTurns returns the runs by server and round, and none of a server that can't run the load. Each round begins with another server.
+// runRounds returns the runs by server and round, omitting servers that do not support the load. Each round starts with
+// a different server.
 func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args []string) (runs [][]measured, err error) {
 	defer func() { err = errors.Join(err, resumeAll(ctx, servers)) }()
 	runs = make([][]measured, len(servers))
@@ -114,7 +115,8 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 	return runs, nil
 }
 
-// run takes a server's files out of the cache and touches free memory, as far as this load wants it, and then runs the load.
+// run evicts the server's files from the page cache and touches free memory, if the load requires it, and then runs the
+// load.
 func (l *load) run(v *server, w *warmer, run func() error) error {
 	if l.cold {
 		if err := node.DropCaches(v.dir); err != nil {
@@ -130,7 +132,7 @@ func (l *load) run(v *server, w *warmer, run func() error) error {
 	return run()
 }
 
-// tidy removes what runs have written, if this load writes in bulk.
+// tidy deletes the written data if this is a bulk write load.
 func (l *load) tidy(ctx context.Context, servers ...*server) error {
 	if !l.bulk || l.args[0] == "consume" {
 		return nil
@@ -147,7 +149,7 @@ func (m *measured) log(what string, v *server) {
 	fmt.Printf("%s   %-40s %-32s %9.0f records/s %8.2f µs\n", time.Now().Format("15:04:05"), what, v.name, m.PerSecond, m.cpuPerMillion())
 }
 
-// prepare writes what a load reads, and warms the servers up.
+// prepare writes the data that a load reads, and warms up the servers.
 func (s settings) prepare(ctx context.Context, servers []*server, l load) error {
 	for _, v := range servers {
 		if !v.takes(&l) {
@@ -170,12 +172,12 @@ func (s settings) prepare(ctx context.Context, servers []*server, l load) error 
 const (
 	warmingTurn  = 3 * time.Second
 	warmingTurns = 40 // at most
-	steadyTurns  = 6  // without a rate that is better by the factor steady
+	steadyTurns  = 6  // runs without an improvement by the factor steady
 	steady       = 1.05
 )
 
-// warmUp puts a JVM under a load until its rate rises no more, which may take over a minute. Other servers get one turn. Records that are written are
-// small, because all of them stay on the disk until the end.
+// warmUp runs a load on a JVM until its rate stops rising, which can take over a minute. Other servers get one run. The
+// records are small, because all of them stay on disk until the end.
 func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
 	if args = timed(args, warmingTurn); args[0] == "produce" || args[0] == "transactions" {
 		args = append(args, "--topic", "warm-up", "--size", "100")
@@ -194,9 +196,9 @@ func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
 	return nil
 }
 
-// most is the rate at which the slowest server passes a load on from end to end. Readers share the machine with writers, so it lies
-// far below asked, which is what servers take while nobody reads: at half of that the machine may have nothing left, and then the
-// latency is that of a queue in the generator.
+// maxEndToEndRate returns the end-to-end rate of the slowest server. Consumers share the machine with producers, so it
+// is far below offered, the produce-only rate. Half of offered can saturate the machine, and the latency would then
+// measure queueing in the generator.
 func (s settings) most(ctx context.Context, servers []*server, l load, args []string, asked float64) (float64, error) {
 	args = append(slices.Clone(args), "--rate", fmt.Sprint(int(asked)))
 	most := asked
@@ -213,7 +215,7 @@ func (s settings) most(ctx context.Context, servers []*server, l load, args []st
 	return most, nil
 }
 
-// progress prints what is being installed.
+// progress prints installation progress.
 type progress struct{}
 
 func (progress) Write(p []byte) (int, error) { return fmt.Print(string(p)) }

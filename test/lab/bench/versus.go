@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// Versus measures the originals and us.
+// Versus compares Apache Kafka, Apache RocketMQ and duolog.
 func Versus(ctx context.Context, args []string) (err error) {
 	var names []string
 	for _, p := range parts {
@@ -24,10 +24,10 @@ func Versus(ctx context.Context, args []string) (err error) {
 	f.StringVar(&s.cache, "cache", ".cache/conformance", "where Apache Kafka and Apache RocketMQ are installed")
 	f.StringVar(&s.document, "document", "docs/benchmark-details.md", "the page in which each part replaces its section; empty: only print")
 	f.DurationVar(&s.duration, "time", 3*time.Second, "how long each load lasts; a second needs up to 4 GB of disk")
-	f.IntVar(&s.rounds, "rounds", 3, "how often the servers take turns at each load")
+	f.IntVar(&s.rounds, "rounds", 3, "number of rounds per load")
 	f.StringVar(&s.only, "only", "", "only these parts, comma separated: "+strings.Join(names, ", "))
-	f.StringVar(&s.pgo, "pgo", "", "file for the sum of all profiles, by which the compiler optimises")
-	_ = f.Parse(args) // ends the program if it fails
+	f.StringVar(&s.pgo, "pgo", "", "output file for the merged profile, for profile-guided optimization")
+	_ = f.Parse(args) // exits on error
 	if !slices.ContainsFunc(names, s.wants) {
 		return fmt.Errorf("-only %s: the parts are %s", s.only, strings.Join(names, ", "))
 	}

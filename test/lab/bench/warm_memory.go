@@ -9,20 +9,21 @@ import (
 	"syscall"
 )
 
-// A warmer touches memory and frees it, right before each run of one server at one load. A virtual machine gives free memory back to its host, and
-// whoever touches it next pays several times the cost of the copy. Which server that is would be a matter of luck.
+// A warmer touches and frees memory right before each run. A virtual machine returns free memory to its host, and the
+// next process to touch that memory pays several times the cost of the copy. Without a warmer, this cost would hit a
+// random server.
 //
-// It touches what the last run has added to the page cache, and little more. What a run leaves free goes back to the host meanwhile, and that
-// stalls the whole machine.
+// It touches slightly more than the last run added to the page cache. Memory that a run leaves unused is returned to
+// the host during the run, which stalls the whole machine.
 type warmer struct {
 	ran   bool
 	added int64
 }
 
-// firstWarmBytes is about the most that a run writes.
+// firstWarmBytes is roughly the maximum that a run writes.
 const firstWarmBytes = 2560 << 20
 
-// bytes is how much is touched before the next run, which may be a faster one.
+// bytes returns how much memory to touch before the next run, with a margin for a faster run.
 func (w *warmer) bytes() int64 {
 	if !w.ran {
 		return firstWarmBytes
@@ -31,7 +32,7 @@ func (w *warmer) bytes() int64 {
 }
 
 func (w *warmer) run(run func() error) error {
-	syscall.Sync() // else the memory is cold again when the disk is idle
+	syscall.Sync() // otherwise the memory is cold again once writeback finishes
 	before, err := memoryInfo("Cached")
 	if err = errors.Join(err, touch(w.bytes())); err != nil {
 		return err
@@ -44,14 +45,15 @@ func (w *warmer) run(run func() error) error {
 	return err
 }
 
-// withFullCache fills the page cache before a run that outgrows what a warmer could keep warm. The run then takes its pages from the cache, as a
-// server does that has been up for a day. Without this Apache Kafka needs a third more CPU, for memory that the host has to give back.
+// withFullCache fills the page cache before a run that is too large for a warmer. The run then reclaims cache pages,
+// like a server that has been up for a day. Without this, Apache Kafka needs a third more CPU to fault in memory from
+// the host.
 func withFullCache(dir string, run func() error) (err error) {
 	available, err := memoryInfo("MemAvailable")
 	if err != nil {
 		return err
 	}
-	holes, err := os.CreateTemp(dir, "holes-") // they take pages when they are read, and no disk
+	holes, err := os.CreateTemp(dir, "holes-") // a sparse file: reading it uses cache pages but no disk
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// markup has what is special in HTML, in URLs and in shells. console/web/tests/lab.ts has the same text.
+// markup contains characters that are special in HTML, URLs and shells. console/web/tests/lab.ts has the same text.
 const markup = `<b id="stored">it's</b> $(echo x) a/../b?c=%2F#d`
 
 func (o order) record(topic string) *kgo.Record {
@@ -55,13 +55,13 @@ func (s *shop) writeRecords(ctx context.Context) error {
 		{Topic: "unusual", Key: []byte(strings.Repeat("k", 300)), Value: []byte(strings.Repeat("large ", 50_000))},
 		{Topic: "unusual"},
 	}
-	for o := range order(120) { // order N lies at offset N of invoices
+	for o := range order(120) { // order N is at offset N of invoices
 		records = append(records, o.record("invoices"), (o + 200).record("orders"), (o + 200).record("customers"))
 	}
 	if err := s.kafka.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return err
 	}
-	// No reminder falls due while the tests run. Each is a batch of its own, so that it can be recalled alone.
+	// No reminder becomes due during the tests. Each is in its own batch, so that it can be recalled individually.
 	random := rand.New(rand.NewPCG(1, 1))
 	for o := range order(150) {
 		reminder, seconds := (o + 500).record("reminders"), 7200+random.IntN(36_000)+random.IntN(36_000)
@@ -73,7 +73,7 @@ func (s *shop) writeRecords(ctx context.Context) error {
 	return nil
 }
 
-// commitOffsets makes groups that have no members.
+// commitOffsets creates groups without members.
 func (s *shop) commitOffsets(ctx context.Context) error {
 	for group, at := range map[string]kadm.Offset{
 		"warehouse-export": {Topic: "orders", At: 3},

@@ -1,8 +1,8 @@
-// Package browser runs the web console's tests, which are in console/web/tests. It starts the clusters that they need, lets real clients
-// of both protocols use two of them, and passes their addresses to Playwright.
+// Package browser runs the web console's tests in console/web/tests. It starts the clusters that they need, runs real
+// clients of both protocols against two of them, and passes the addresses to Playwright.
 //
 //	go run ./test/lab browser                      all tests
-//	go run ./test/lab browser -- --grep 'reset'    what follows -- is for Playwright
+//	go run ./test/lab browser -- --grep 'reset'    arguments after -- go to Playwright
 //	go run ./test/lab browser -serve               no tests: the clusters run until Ctrl-C
 package browser
 
@@ -21,10 +21,10 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// setupTimeout bounds how long one cluster may take to start and to get its data.
+// setupTimeout bounds the time to start and populate one cluster.
 const setupTimeout = 5 * time.Minute
 
-// settings keep what the pages show independent of how slow the machine is, and of how full its disk is.
+// settings make the page contents independent of machine speed and disk usage.
 var settings = []string{
 	"DUOLOG_GROUP_INITIAL_REBALANCE_DELAY_MS=0",
 	"DUOLOG_TRANSACTION_MAX_TIMEOUT_MS=7200000",
@@ -36,7 +36,7 @@ var settings = []string{
 type cluster struct {
 	name     string
 	nodes    int
-	shop     bool // clients use it
+	shop     bool // run the shop application against it
 	settings []string
 }
 
@@ -47,11 +47,11 @@ var clusters = []cluster{
 	{name: "secured", nodes: 1, settings: []string{
 		"DUOLOG_HTTP_API_ACCESS=login",
 		"DUOLOG_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"DUOLOG_SUPER_USERS=User:admin;User:ANONYMOUS", // the tests add users by the command line, without a login
+		"DUOLOG_SUPER_USERS=User:admin;User:ANONYMOUS", // the tests add users from the command line, unauthenticated
 	}},
 }
 
-// lab is what the tests are told. console/web/tests/lab.ts reads it.
+// lab is the configuration passed to the tests. console/web/tests/lab.ts reads it.
 type lab struct {
 	Binary   string                `json:"binary"`
 	Clusters map[string][]endpoint `json:"clusters"`
@@ -82,7 +82,7 @@ func Run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that stays does no harm
+	defer func() { _ = os.RemoveAll(dir) }() // a leftover temporary directory is harmless
 
 	for _, c := range clusters {
 		nodes, err := c.start(ctx, l.Binary, dir)
@@ -111,7 +111,7 @@ func Run(ctx context.Context, args []string) error {
 	return tests.Run()
 }
 
-// start returns the nodes that run, also with an error.
+// start returns the running nodes, even on error.
 func (c cluster) start(ctx context.Context, binary, dir string) ([]*node.Node, error) {
 	setup, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 )
 
-// The group billing gives up the declined payments, and retries the postponed one in two hours.
+// The billing group dead-letters the declined payments and retries the postponed one in two hours.
 var declined = []string{"order-42", "order-45", "order-48"}
 
 const postponed = "order-43"
@@ -28,7 +28,7 @@ func (o order) message(topic string) *primitive.Message {
 	return m
 }
 
-// Clients with one instance name share their name server, so each has a name of its own.
+// Clients with the same instance name share a name server, so each client gets a unique name.
 func (s *shop) producerOptions(group string) []producer.Option {
 	return []producer.Option{producer.WithGroupName(group), producer.WithInstanceName(group + "-" + s.name),
 		producer.WithNameServer(primitive.NamesrvAddr{s.node.NameServer}), producer.WithSendMsgTimeout(time.Minute)}

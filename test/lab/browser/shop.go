@@ -13,11 +13,12 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// A shop is an application that gives every page something to show. Its clients stay connected until the process ends.
+// A shop is a sample application that generates data for every console page. Its clients stay connected until the
+// process exits.
 type shop struct {
 	name    string
 	node    *node.Node
-	running context.Context // ends the traffic
+	running context.Context // canceled to stop the traffic
 
 	kafka    *kgo.Client
 	rocketmq rocketmq.Producer
@@ -36,7 +37,7 @@ func (s *shop) open(ctx context.Context) error {
 	return nil
 }
 
-// trade writes orders by both protocols, at rates that rise and fall. It ignores errors, since a test kills a node.
+// trade writes orders over both protocols at varying rates. It ignores errors, because one test kills a node.
 func (s *shop) trade() {
 	ticks := time.Tick(time.Second)
 	for second, id := 0.0, 1000; s.running.Err() == nil; second++ {
@@ -63,13 +64,14 @@ func (s *shop) awaitDeadLetters(ctx context.Context) error {
 			return err
 		}
 		if overview.DeadLetters < len(declined) {
-			return fmt.Errorf("there are %d of %d", overview.DeadLetters, len(declined))
+			return fmt.Errorf("got %d of %d", overview.DeadLetters, len(declined))
 		}
 		return nil
 	})
 }
 
-// await repeats a step that fails while a new cluster elects its leaders, or until clients have done their part.
+// await retries a step until it succeeds. Steps can fail during a new cluster's leader elections or until clients catch
+// up.
 func await(ctx context.Context, what string, step func() error) error {
 	for {
 		err := step()

@@ -2,8 +2,8 @@ package differential
 
 import "strings"
 
-// apart are fields that differ between any two clusters. Of these only null and empty are compared: an id that one side
-// gives and the other does not is a difference.
+// volatileFields differ between any two clusters. They are compared only for null and empty, so an id that only one
+// side returns is still a difference.
 var apart = map[string]bool{
 	"ClusterID": true, "TopicID": true, "MemberID": true, "Port": true, "LogDir": true, "Dir": true, "ProducerID": true, "Host": true,
 	"ErrorMessage": true, "ErrMsg": true, "Rack": true, "Size": true, "TotalBytes": true, "UsableBytes": true,
@@ -12,7 +12,7 @@ var apart = map[string]bool{
 	"LogAppendTime": true, "SessionID": true, "ProducerStartTimestamp": true, "StartTimestamp": true,
 }
 
-// comparable is a value as it is compared.
+// comparable normalizes a value for comparison.
 func comparable(path, value string) string {
 	field := path[strings.LastIndexByte(path, '.')+1:]
 	if at := strings.IndexByte(field, '['); at >= 0 {

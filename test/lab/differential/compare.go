@@ -16,16 +16,16 @@ import (
 type probe struct {
 	name  string
 	build func(b *broker, version int16) kmsg.Request
-	min   int16 // versions below are not asked; for what they cannot say
+	min   int16 // lowest version that can express the request
 }
 
 // Finding is one difference, of one field in some versions of one probe.
 type Finding struct {
 	API, Probe, Path string
-	As               string // what the client may do; "": everything
+	As               string // the client's access level; "" means unrestricted
 	Versions         []int16
 	Kafka, Ours      string
-	Known            *Difference // nil: nobody has said why
+	Known            *Difference // nil if the difference is not listed
 }
 
 func (f *Finding) String() string {
@@ -36,7 +36,7 @@ func (f *Finding) String() string {
 	return fmt.Sprintf("%s %s%s, %s: %s: Kafka %s, duolog %s", f.API, ranges(f.Versions), as, f.Probe, f.Path, f.Kafka, f.Ours)
 }
 
-// ranges writes 0,1,2,5 as v0–2, v5.
+// ranges formats 0,1,2,5 as v0–2, v5.
 func ranges(versions []int16) string {
 	var parts []string
 	for i := 0; i < len(versions); {
@@ -54,9 +54,9 @@ func ranges(versions []int16) string {
 	return strings.Join(parts, ", ")
 }
 
-// Compare arranges the same topics, records and groups on both brokers, which must be fresh, sends them every probe, and
-// returns where their answers differ, and how many pairs of answers it compared. With only, it sends no other probes than
-// those of the API of that name, and plays no other play.
+// Compare creates the same topics, records and groups on two fresh brokers and sends them every probe. It returns the
+// differences and the number of response pairs compared. If only is set, it runs only the probes of that API or the
+// scenario of that name.
 func Compare(ctx context.Context, kafka, ours, only string) ([]*Finding, int, error) {
 	c, err := newComparison(ctx, kafka, ours)
 	if err != nil {
@@ -85,7 +85,7 @@ func Compare(ctx context.Context, kafka, ours, only string) ([]*Finding, int, er
 	return c.found(), c.pairs, nil
 }
 
-// newComparison arranges both sides.
+// newComparison creates the fixture on both brokers.
 func newComparison(ctx context.Context, kafka, ours string) (*comparison, error) {
 	c := &comparison{
 		kafka: &broker{name: "Apache Kafka", address: kafka}, ours: &broker{name: "duolog", address: ours}, findings: map[string]*Finding{},
@@ -110,7 +110,7 @@ func (c *comparison) probes(ctx context.Context, only string) error {
 	return nil
 }
 
-// found lists the findings, with the reasons that are known.
+// sortedFindings returns the findings with their known reasons.
 func (c *comparison) found() []*Finding {
 	list := slices.Collect(maps.Values(c.findings))
 	slices.SortFunc(list, func(a, b *Finding) int { return strings.Compare(a.API+a.Probe+a.Path+a.As, b.API+b.Probe+b.Path+b.As) })
@@ -122,18 +122,18 @@ func (c *comparison) found() []*Finding {
 
 type comparison struct {
 	kafka, ours *broker
-	as          string              // what the client may do
+	as          string              // the client's access level
 	findings    map[string]*Finding // by API, probe, path and values
 	pairs       int
 }
 
-// probe asks both sides in all common versions.
+// probe sends a request to both brokers in all common versions.
 func (c *comparison) probe(ctx context.Context, p probe) error {
 	key := p.build(c.kafka, 0).Key()
 	k, ok := c.kafka.versions[key]
 	o, both := c.ours.versions[key]
 	if !ok || !both {
-		return nil // c.advertised has said so
+		return nil // already reported by c.advertised
 	}
 	for version := max(k.min, o.min, p.min); version <= min(k.max, o.max); version++ {
 		theirs, err := outcome(ctx, c.kafka, p, version)
@@ -150,7 +150,7 @@ func (c *comparison) probe(ctx context.Context, p probe) error {
 	return nil
 }
 
-// outcome is one side's answer, or that it closed the connection.
+// outcome returns one broker's response, or records that it closed the connection.
 func outcome(ctx context.Context, b *broker, p probe, version int16) (flat, error) {
 	req := p.build(b, version)
 	req.SetVersion(version)
@@ -164,28 +164,28 @@ func outcome(ctx context.Context, b *broker, p probe, version int16) (flat, erro
 	return b.flatten(resp), nil
 }
 
-// noAnswer is what stands for an answer that was not given.
+// noResponse returns the placeholder for a missing response.
 func noAnswer(err error) flat {
 	switch {
 	case errors.Is(err, errClosed):
 		return flat{"connection": "closed"}
 	case errors.Is(err, errSilent):
-		return flat{"connection": "stays silent"}
+		return flat{"connection": "no response"}
 	case errors.Is(err, errForeign):
-		return flat{"connection": "answers in another protocol"}
+		return flat{"connection": "responds in another protocol"}
 	}
 	return nil
 }
 
-// compare notes every path on which the two differ.
+// compare records every path at which the two responses differ.
 func (c *comparison) compare(api, name string, version int16, kafka, ours flat) {
-	if kafka["connection"] != ours["connection"] { // nothing else can be compared then
+	if kafka["connection"] != ours["connection"] { // no other field is comparable
 		c.note(&Finding{API: api, Probe: name, Path: "connection", Kafka: or(kafka["connection"], "answers"), Ours: or(ours["connection"], "answers")}, version)
 		return
 	}
 	paths := maps.Clone(kafka)
 	maps.Copy(paths, ours)
-	var missing []string // elements of lists of which only one side has any field
+	var missing []string // list elements that exist on only one side
 	for _, path := range slices.Sorted(maps.Keys(paths)) {
 		if strings.HasPrefix(path, "ApiKeys[") { // c.advertised has compared them
 			continue
@@ -199,7 +199,7 @@ func (c *comparison) compare(api, name string, version int16, kafka, ours flat) 
 			continue
 		}
 		element := path[:strings.LastIndexByte(path, ']')+1]
-		if element == "" { // an empty list on one side; its elements on the other tell
+		if element == "" { // an empty list on one side; the other side's elements are reported instead
 			continue
 		}
 		if slices.ContainsFunc(missing, func(m string) bool { return strings.HasPrefix(path, m) }) {
@@ -224,7 +224,7 @@ func present(has bool) string {
 	return "absent"
 }
 
-// ofVersion is what versioned adds to a name.
+// ofVersion matches the suffix that versioned adds to a name.
 var ofVersion = regexp.MustCompile(`-v\d+`)
 
 func (c *comparison) note(f *Finding, version int16) {
@@ -261,7 +261,7 @@ func (r versionRange) show(has bool) string {
 	return fmt.Sprintf("%d–%d", r.min, r.max)
 }
 
-// A rawProbe is bytes that no client of kmsg's would send.
+// A rawProbe is a malformed frame that kmsg cannot produce.
 type rawProbe struct {
 	name  string
 	bytes []byte

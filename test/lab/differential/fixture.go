@@ -16,10 +16,10 @@ import (
 const (
 	orders  = "d-orders"  // three partitions; records in the first
 	empty   = "d-empty"   // one partition without records
-	small   = "d-small"   // takes batches of up to 1000 bytes
-	stamped = "d-stamped" // the broker's time on every record
+	small   = "d-small"   // accepts batches of up to 1000 bytes
+	stamped = "d-stamped" // uses LogAppendTime
 	group   = "d-group"   // has committed offset 5 in orders/0, and has no members
-	missing = "d-missing" // is not there
+	missing = "d-missing" // does not exist
 )
 
 // The records of orders/0: ten, a second apart.
@@ -28,7 +28,7 @@ const (
 	recordCount = 10
 )
 
-// prepare learns what the broker advertises and makes the fixture.
+// prepare fetches the broker's API versions and creates the fixture.
 func (b *broker) prepare(ctx context.Context) error {
 	b.versions, b.topics = map[int16]versionRange{}, map[string][16]byte{}
 	req := kmsg.NewPtrApiVersionsRequest()
@@ -74,7 +74,7 @@ func (b *broker) prepare(ctx context.Context) error {
 	return admin.CommitAllOffsets(ctx, group, offsets)
 }
 
-// warmUp waits until producer ids are given: Apache Kafka fetches its first block of them when it is first asked.
+// warmUp waits until the broker assigns producer ids. Apache Kafka fetches its first block of ids on the first request.
 func (b *broker) warmUp(ctx context.Context) error {
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()
@@ -96,7 +96,7 @@ func (b *broker) warmUp(ctx context.Context) error {
 	}
 }
 
-// learnTopic waits until a topic has leaders, and notes its id.
+// learnTopic waits until a topic has leaders, and records its id.
 func (b *broker) learnTopic(ctx context.Context, admin *kadm.Client, name string, partitions int32) error {
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// flat is an answer as one value per path, such as "Topics[orders].Partitions[0].ErrorCode".
+// flat is a response as one value per path, such as "Topics[orders].Partitions[0].ErrorCode".
 type flat map[string]string
 
-// flatten takes a response of the broker apart.
+// flatten converts a response to paths and values.
 func (b *broker) flatten(resp kmsg.Response) flat {
 	f := flattening{flat{}, b}
 	f.walk("", reflect.ValueOf(resp).Elem())
@@ -75,8 +75,8 @@ func (f flattening) fields(path string, v reflect.Value) {
 	}
 }
 
-// list names the elements of a list by what identifies them, so that its order does not matter where there is such a
-// thing. Bytes are one value: of record batches the part that a broker may not change.
+// list keys the elements of a list by their identifying field, if any, so that order does not matter. A byte slice is a
+// single value; for record batches, only the part that a broker must preserve is compared.
 func (f flattening) list(path string, v reflect.Value) {
 	if v.IsNil() {
 		f.flat[path] = "null or empty"
@@ -90,7 +90,7 @@ func (f flattening) list(path string, v reflect.Value) {
 	if v.Len() == 0 {
 		f.flat[path] = "null or empty"
 	}
-	if members, ok := v.Interface().([]kmsg.DescribeGroupsResponseGroupMember); ok { // their ids say nothing, nor does their order
+	if members, ok := v.Interface().([]kmsg.DescribeGroupsResponseGroupMember); ok { // member ids and order are arbitrary
 		members = slices.Clone(members)
 		slices.SortFunc(members, func(a, b kmsg.DescribeGroupsResponseGroupMember) int {
 			return bytes.Compare(a.MemberAssignment, b.MemberAssignment)
@@ -102,7 +102,7 @@ func (f flattening) list(path string, v reflect.Value) {
 	}
 }
 
-// withoutEpochs blanks the leader epoch of a batch, which is the broker's.
+// withoutEpochs clears a batch's leader epoch, which the broker assigns.
 func withoutEpochs(b []byte) []byte {
 	if len(b) < 61 || b[16] != 2 {
 		return b
@@ -112,7 +112,7 @@ func withoutEpochs(b []byte) []byte {
 	return b
 }
 
-// identity are the fields by which elements of lists are told apart, the first that an element has.
+// identity lists the fields that identify a list element, in order of preference.
 var identity = []string{"Topic", "TopicName", "Name", "TopicID", "Partition", "PartitionIndex", "Group", "ResourceName", "ConfigName", "NodeID", "Key"}
 
 func (f flattening) elementName(v reflect.Value, at int) string {
@@ -154,7 +154,7 @@ func (b *broker) nameOf(id [16]byte) string {
 	return ""
 }
 
-// general is a path without the names of elements: "Topics[].Partitions[].ErrorCode".
+// general removes the element names from a path: "Topics[].Partitions[].ErrorCode".
 func general(path string) string {
 	var b strings.Builder
 	depth := 0

@@ -2,67 +2,68 @@ package differential
 
 import "regexp"
 
-// Difference is one way in which our answers differ from Apache Kafka's, and why that is so. The patterns are regular
-// expressions for whole values; an empty one takes everything. A path is given without the names of elements, or with all.
+// Difference is a known difference between the responses of duolog and Apache Kafka, with its reason. The patterns are
+// regular expressions that match whole values; an empty pattern matches everything. A path contains either no element
+// names or all of them.
 type Difference struct {
 	API, Probe, Path string
 	Kafka, Ours      string // the values
 	Reason           string
 }
 
-// Differences are all that remain. The first that matches explains.
+// Differences lists all known differences. The first match applies.
 var Differences = []Difference{
-	// What is advertised.
-	{"ApiVersions", "advertised", "StreamsGroup(Describe|Heartbeat)", "", "absent", "streams groups (KIP-1071) are not served yet"},
-	{"ApiVersions", "advertised", ".*ShareGroupState.*", "", "absent", "what share groups have is state of the partitions' shards: there is no share coordinator to ask"},
+	// Advertised APIs.
+	{"ApiVersions", "advertised", "StreamsGroup(Describe|Heartbeat)", "", "absent", "streams groups (KIP-1071) are not supported"},
+	{"ApiVersions", "advertised", ".*ShareGroupState.*", "", "absent", "share group state is stored in the partitions' shards; there is no share coordinator"},
 	{"ApiVersions", "advertised", "(Fetch|ListOffsets|OffsetCommit|OffsetFetch|OffsetForLeaderEpoch|DescribeConfigs|DescribeLogDirs|AlterReplicaLogDirs|.*(ACLs|DelegationToken))", "[1-9].*", "0.*",
-		"clients older than those that Kafka 4 takes are served"},
-	{"ApiVersions", "advertised", "(ApiVersions|DeleteGroups|TxnOffsetCommit)", "", "", "a version of a newer Kafka than the one compared with"},
-	{"ApiVersions", "", "(Finalized|Supported)Features.*", "", "", "the metadata version is our own, and no other feature stands behind a level"},
+		"duolog supports older versions than Kafka 4"},
+	{"ApiVersions", "advertised", "(ApiVersions|DeleteGroups|TxnOffsetCommit)", "", "", "a version from a newer Kafka release"},
+	{"ApiVersions", "", "(Finalized|Supported)Features.*", "", "", "duolog has its own metadata version and no other versioned features"},
 
-	// What holds for every API.
-	{"", "", ".*(LeaderEpoch)", "0|1", "2", "epochs begin with the term of the partition's shard, which is 2 on a new node"},
-	{"", "a topic's life.*", ".*LeaderEpoch", "0", "[1-9][0-9]*", "a topic begins above the epochs of deleted ones: clients remember an epoch by the topic's name"},
-	{"", "", ".*ErrorMessage", `null|""`, `".+"`, "a sentence where Kafka gives none"},
-	{"", "", ".*ErrorMessage", `""|"NONE"`, "null", "nothing went wrong, so there is nothing to say"},
-	{"Raw bytes", "text", "connection", "closed", "answers in another protocol", "who opens the port with a browser is told what listens there"},
+	// All APIs.
+	{"", "", ".*(LeaderEpoch)", "0|1", "2", "epochs start at the raft term of the partition's shard, which is 2 on a new node"},
+	{"", "topic lifecycle.*", ".*LeaderEpoch", "0", "[1-9][0-9]*", "a new topic starts above the epochs of deleted topics, because clients cache epochs by topic name"},
+	{"", "", ".*ErrorMessage", `null|""`, `".+"`, "duolog returns an error message where Kafka returns none"},
+	{"", "", ".*ErrorMessage", `""|"NONE"`, "null", "the message is null on success"},
+	{"Raw bytes", "text", "connection", "closed", "responds in another protocol", "an HTTP request gets a response that identifies the listener"},
 
 	// Configs.
-	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[(errors\.deadletterqueue\.group\.enable|remote\.copy\.lag\.(bytes|ms))\].*`, "absent", "there", "a config of a newer Kafka than the one compared with"},
-	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[(message\.type|rocketmq\..*)\].*`, "absent", "there", "a topic's RocketMQ side"},
-	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[segment\.bytes\].*Value`, "", "", "a segment holds all of a shard's partitions; the size is the node's, 256 MiB"},
+	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[(errors\.deadletterqueue\.group\.enable|remote\.copy\.lag\.(bytes|ms))\].*`, "absent", "there", "a config from a newer Kafka release"},
+	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[(message\.type|rocketmq\..*)\].*`, "absent", "there", "RocketMQ configs of the topic"},
+	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[segment\.bytes\].*Value`, "", "", "a segment holds all of a shard's partitions; its size is a node setting, 256 MiB"},
 	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[(max\.message\.bytes|message\.max\.bytes)\].*Source`, "4|STATIC_BROKER_CONFIG", "5|DEFAULT_CONFIG",
-		"the Kafka compared with is set to our default: batches of 4 MiB"},
-	{"DescribeConfigs", "", `.*ConfigSynonyms\[message\.max\.bytes\]\.Value`, "", "", "our default is batches of 4 MiB"},
-	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[min\.insync\.replicas\].*`, "", "", "Kafka sets it for all brokers at once (KIP-966); with one replica it decides nothing"},
-	{"DescribeConfigs", "a topic's.*", `.*ConfigSynonyms.*`, "", "", "a default is shown under the topic's own name where no setting of the node stands behind it, and under the node's where one does"},
-	{"DescribeConfigs", "all brokers'", ".*", "", "", "nothing can be set for all brokers at once"},
-	{"DescribeConfigs", "the broker's", `.*Configs\[log\.retention\.ms\].*`, "", "", "retention is set in ms, where Kafka's default is set in hours"},
-	{"DescribeConfigs", "the broker's", `.*Configs\[num\.partitions\]\.ReadOnly`, "true", "false", "how many partitions new topics get can be changed while the node runs"},
+		"the test sets Kafka to duolog's default batch limit of 4 MiB"},
+	{"DescribeConfigs", "", `.*ConfigSynonyms\[message\.max\.bytes\]\.Value`, "", "", "duolog's default batch limit is 4 MiB"},
+	{"(CreateTopics|DescribeConfigs)", "", `.*Configs\[min\.insync\.replicas\].*`, "", "", "Kafka sets it cluster-wide (KIP-966); it has no effect with one replica"},
+	{"DescribeConfigs", "a topic's.*", `.*ConfigSynonyms.*`, "", "", "a default is listed under the node setting's name if one exists, and otherwise under the topic config's name"},
+	{"DescribeConfigs", "all brokers'", ".*", "", "", "duolog reports no cluster-wide broker configs"},
+	{"DescribeConfigs", "the broker's", `.*Configs\[log\.retention\.ms\].*`, "", "", "duolog's default retention is set in milliseconds and Kafka's in hours"},
+	{"DescribeConfigs", "the broker's", `.*Configs\[num\.partitions\]\.ReadOnly`, "true", "false", "the default partition count is a dynamic config"},
 
-	// Single answers.
-	{"CreatePartitions", "too many", ".*ErrorCode", "UNKNOWN_SERVER_ERROR", "POLICY_VIOLATION", "one request may add 10,000 partitions; in Kafka the same limit fails inside the controller"},
-	{"CreateTopics", "only to try", ".*TopicID", "", "no id", "no id is given to a topic that is not made"},
-	{"DeleteTopics", ".*the groups' topic.*", ".*", "", "", "groups are not kept there, and monitors read from it; Kafka's server deletes it, and its own tool refuses to"},
-	{"DescribeQuorum", "the quorum of another topic", ".*", "", "", "leader, epoch and high watermark of what has none are -1, not 0; the nodes are named all the same"},
-	{"DescribeQuorum", "the quorum", `.*(LogEndOffset|HighWatermark)`, "", "", "the metadata log has other records in it"},
-	{"DescribeQuorum", "the quorum", `Nodes.*Listeners.*`, "", "", "there is no listener for controllers; the node's Kafka listener is named"},
-	{"DescribeTransactions", "some transactions", ".*ErrorCode", "NOT_COORDINATOR", "TRANSACTIONAL_ID_NOT_FOUND", "Kafka has no coordinators for transactions before somebody has looked for one"},
-	{"DescribeTopicPartitions", "topics", ".*AuthorizedOperations", "", "-2147483648", "nothing may be done with a topic that is not there"},
-	{"ElectLeaders", "an unknown kind", "Topics.*", "", "", "a request that is wrong as a whole is refused as a whole"},
-	{"EndTxn", ".*it commits what it has aborted", "ErrorCode", "INVALID_TXN_STATE", "PRODUCER_FENCED", "the answer of a newer Kafka than the one compared with (KAFKA-20785): programs can go on after it"},
-	{"Fetch", "(beyond the end|from a negative offset|.*: one out of range is added|.*: an offset out of range is there, too|.*: from below the start)", ".*(HighWatermark|LastStableOffset|LogStartOffset)", "-1", "", "with OFFSET_OUT_OF_RANGE the bounds are told, so that nobody has to ask"},
-	{"Fetch", ".*: the session goes on", "answered", "at once", "after its wait", "an error that a session has told, and that nobody asks about anew, is no reason to answer early: clients would fetch without end"},
-	{"Fetch", "a negative number of bytes", ".*", "", "", "Kafka fails inside; here it is as good as none, which brings one batch"},
-	{"IncrementalAlterConfigs", "an unknown operation", ".*ErrorCode", "UNKNOWN_SERVER_ERROR", "INVALID_REQUEST", "Kafka fails inside"},
-	{"ListGroups", "all", `Groups.*`, "there", "absent", "a join that is refused leaves no empty group behind"},
-	{"Metadata", "by id 0", ".*", "", "", "Kafka fails inside; here such an entry is an invalid request, and the rest is answered"},
-	{"Produce", "a batch cut short", ".*ErrorCode", "INVALID_RECORD", "CORRUPT_MESSAGE", "a batch whose length is wrong is taken for one that was damaged on its way, which a client sends again"},
-	{"Produce", "a batch that says it is of a transaction", ".*LogStartOffset", "-1", "0", "a refusal tells where the partition begins"},
-	{"Produce", "an unknown codec", ".*(ErrorCode|LogStartOffset)", "UNKNOWN_SERVER_ERROR|-1", "UNSUPPORTED_COMPRESSION_TYPE|0", "Kafka fails inside"},
-	{"Produce", "an unknown format", ".*ErrorCode", "CORRUPT_MESSAGE", "INVALID_RECORD", "a format that nobody knows does not get better by sending it again"},
-	{"Produce", "(a producer that starts in the middle|.*: it sends (the same again|what came before the last))", ".*LogAppendTime", "", "-1", "the time is the broker's only where the topic's time is; Kafka gives a duplicate's"},
-	{"DescribeProducers", "", ".*LastTimestamp", "", "", "the broker's time of the last batch; a producer's own clock may be wrong"},
+	// Individual responses.
+	{"CreatePartitions", "too many", ".*ErrorCode", "UNKNOWN_SERVER_ERROR", "POLICY_VIOLATION", "one request can add at most 10,000 partitions; in Kafka the same limit causes an internal controller error"},
+	{"CreateTopics", "validate only", ".*TopicID", "", "no id", "a validate-only request assigns no topic id"},
+	{"DeleteTopics", ".*the groups' topic.*", ".*", "", "", "the topic does not store groups, and monitoring tools read it; the Kafka broker deletes it, although Kafka's own tool rejects the operation"},
+	{"DescribeQuorum", "the quorum of another topic", ".*", "", "", "a missing leader, epoch or high watermark is -1 instead of 0; the nodes are still listed"},
+	{"DescribeQuorum", "the quorum", `.*(LogEndOffset|HighWatermark)`, "", "", "the metadata logs contain different records"},
+	{"DescribeQuorum", "the quorum", `Nodes.*Listeners.*`, "", "", "duolog has no controller listener and returns the node's Kafka listener"},
+	{"DescribeTransactions", "some transactions", ".*ErrorCode", "NOT_COORDINATOR", "TRANSACTIONAL_ID_NOT_FOUND", "Kafka has no transaction coordinator until the first FindCoordinator request"},
+	{"DescribeTopicPartitions", "topics", ".*AuthorizedOperations", "", "-2147483648", "an unknown topic has no authorized operations"},
+	{"ElectLeaders", "an unknown kind", "Topics.*", "", "", "an invalid request is rejected with a top-level error"},
+	{"EndTxn", ".*commit after abort", "ErrorCode", "INVALID_TXN_STATE", "PRODUCER_FENCED", "the error code of a newer Kafka release (KAFKA-20785), from which applications can recover"},
+	{"Fetch", "(beyond the end|from a negative offset|.*: one out of range is added|.*: an offset out of range is there, too|.*: from below the start)", ".*(HighWatermark|LastStableOffset|LogStartOffset)", "-1", "", "OFFSET_OUT_OF_RANGE includes the log bounds, which saves the client a request"},
+	{"Fetch", ".*: the session continues", "answered", "at once", "after its wait", "an error that the session has already reported does not end the wait unless the partition is requested again; otherwise clients would fetch in a tight loop"},
+	{"Fetch", "a negative number of bytes", ".*", "", "", "Kafka fails with an internal error; duolog treats the limit as 0 and returns one batch"},
+	{"IncrementalAlterConfigs", "an unknown operation", ".*ErrorCode", "UNKNOWN_SERVER_ERROR", "INVALID_REQUEST", "Kafka fails with an internal error"},
+	{"ListGroups", "all", `Groups.*`, "there", "absent", "a rejected join does not create an empty group"},
+	{"Metadata", "by id 0", ".*", "", "", "Kafka fails with an internal error; duolog rejects only that entry as invalid"},
+	{"Produce", "a truncated batch", ".*ErrorCode", "INVALID_RECORD", "CORRUPT_MESSAGE", "a batch with a wrong length is treated as corrupted in transit, so the client retries"},
+	{"Produce", "a batch with the transactional flag", ".*LogStartOffset", "-1", "0", "the error response includes the log start offset"},
+	{"Produce", "an unknown codec", ".*(ErrorCode|LogStartOffset)", "UNKNOWN_SERVER_ERROR|-1", "UNSUPPORTED_COMPRESSION_TYPE|0", "Kafka fails with an internal error"},
+	{"Produce", "an unknown format", ".*ErrorCode", "CORRUPT_MESSAGE", "INVALID_RECORD", "an unknown format is not retriable"},
+	{"Produce", "(a producer that starts in the middle|.*: it sends (the same again|what came before the last))", ".*LogAppendTime", "", "-1", "duolog sets it only for LogAppendTime topics; Kafka returns the timestamp of a duplicate"},
+	{"DescribeProducers", "", ".*LastTimestamp", "", "", "duolog returns the append time of the last batch, because the producer's clock may be wrong"},
 }
 
 // reason finds the entry that explains a finding.
@@ -75,7 +76,7 @@ func reason(f *Finding) *Difference {
 	return explains(Differences, f)
 }
 
-// explains is the first entry of a list that fits a finding.
+// firstMatch returns the first entry of a list that matches a finding.
 func explains(list []Difference, f *Finding) *Difference {
 	for i := range list {
 		d := &list[i]
@@ -91,7 +92,7 @@ func match(pattern, text string) bool {
 	return pattern == "" || regexp.MustCompile("^(?:"+pattern+")$").MatchString(text)
 }
 
-// Stale are entries that explain none of the findings.
+// Stale returns the entries that match no finding.
 func Stale(findings []*Finding) []Difference {
 	used := map[*Difference]bool{}
 	for _, f := range findings {

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/manual/generated"
 )
 
-// TestDifferencesDocument holds README.md to the list in code.
+// TestDifferencesDocument checks that README.md matches the list in the code.
 func TestDifferencesDocument(t *testing.T) {
 	var table bytes.Buffer
 	table.WriteString("| API | Where | What | Kafka → duolog | Why |\n|---|---|---|---|---|\n")
@@ -21,7 +21,7 @@ func TestDifferencesDocument(t *testing.T) {
 	generated.Part(t, "README.md", "differences", table.String())
 }
 
-// cell shows a pattern in a table.
+// cell formats a pattern for a table cell.
 func cell(pattern string) string {
 	if pattern == "" {
 		return "any"
@@ -55,7 +55,7 @@ func TestFlatten(t *testing.T) {
 	}
 }
 
-// TestCompare plants one difference of each kind.
+// TestCompare injects one difference of each kind.
 func TestCompare(t *testing.T) {
 	c := &comparison{findings: map[string]*Finding{}}
 	kafka := flat{"A": "1", "Port": "9092", "L": "elements", "L[x].E": "none", "L[x].F": "1", "ErrorMessage": "null"}
@@ -75,14 +75,14 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// TestPatterns holds every entry to be one that can be looked up, with a reason.
+// TestPatterns checks that every entry has valid patterns and a reason.
 func TestPatterns(t *testing.T) {
 	for _, d := range Differences {
 		if d.Reason == "" {
 			t.Errorf("%+v has no reason", d)
 		}
 		for _, pattern := range []string{d.API, d.Probe, d.Path, d.Kafka, d.Ours} {
-			match(pattern, "") // panics if it is no pattern
+			match(pattern, "") // panics on an invalid pattern
 		}
 	}
 	stale := Stale([]*Finding{{Known: &Differences[0]}})

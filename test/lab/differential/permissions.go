@@ -9,15 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Both sides are also compared as they refuse a client: every probe is sent once more by one that may do nothing, and again by one that may do
-// some of it. Clients don't log in here. So both brokers let everybody use what no rule is about, and the rules come when the fixture is there.
+// Authorization failures are compared too: every probe is sent again by a client with no access, and then by clients
+// with partial access. Clients do not authenticate, so both brokers allow access to resources without ACLs, and the
+// ACLs are added after the fixture is created.
 
 const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// permissionSettings are lines of a Kafka configuration, which duolog takes as flags, too.
+// permissionSettings are Kafka properties that duolog also accepts as flags.
 var permissionSettings = []string{"authorizer.class.name=" + standardAuthorizer, "allow.everyone.if.no.acl.found=true"}
 
-// A right is a rule that allows something.
+// An allowACL is an ACL that allows an operation.
 type right struct {
 	principal string
 	operation kmsg.ACLOperation
@@ -28,20 +29,20 @@ type right struct {
 
 const anonymous = "User:ANONYMOUS"
 
-// administrator is the address by which rules are added; the probes come from another.
+// administrator is the source address for creating ACLs; the probes use a different one.
 const administrator = "127.0.0.2"
 
-// rounds add rules, one round to what the one before has.
+// rounds are cumulative: each adds ACLs to those of the previous round.
 var rounds = []struct {
 	as     string
 	rights []right
 }{
-	{"may do nothing", []right{
+	{"has no access", []right{
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTopic, "*", ""},
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, "*", ""},
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTransactionalId, "*", ""},
 		{anonymous, kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, "kafka-cluster", ""},    // Apache Kafka's nodes are anonymous, too
-		{anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "kafka-cluster", administrator}, // who adds the rules of the next rounds
+		{anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "kafka-cluster", administrator}, // for adding the ACLs of later rounds
 	}},
 	{"may read a topic", []right{
 		{anonymous, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, orders, ""},
@@ -55,7 +56,7 @@ var rounds = []struct {
 	}},
 }
 
-// give adds rules.
+// createACLs adds ACLs.
 func (b *broker) give(ctx context.Context, rights []right) error {
 	req := kmsg.NewPtrCreateACLsRequest()
 	req.Version = 2
@@ -73,7 +74,7 @@ func (b *broker) give(ctx context.Context, rights []right) error {
 	}
 	for i, result := range answer.(*kmsg.CreateACLsResponse).Results {
 		if result.ErrorCode != 0 {
-			return fmt.Errorf("%s does not take the rule about %s: %s", b.name, rights[i].name, errorName(result.ErrorCode))
+			return fmt.Errorf("%s rejected the ACL for %s: %s", b.name, rights[i].name, errorName(result.ErrorCode))
 		}
 	}
 	return nil

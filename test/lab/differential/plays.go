@@ -9,37 +9,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A play is a sequence of requests, in which later ones depend on earlier answers. It is played by clients of every age:
-// age 3 sends each request in version 3, or in the nearest that both brokers advertise.
+// A scenario is a sequence of requests in which later requests depend on earlier responses. It runs once for each
+// client age: age 3 sends each request in version 3, or in the nearest version that both brokers advertise.
 type play struct {
 	name string
-	ages [2]int16 // the youngest and the oldest client
+	ages [2]int16 // the lowest and highest age
 	act  func(s *stage)
 }
 
-// stage is one broker's side of a play.
+// scenarioRun is the execution of a scenario against one broker.
 type stage struct {
 	ctx     context.Context
 	broker  *broker
 	common  map[int16]versionRange
 	age     int16
-	answers []answer // in the order in which they were asked for
-	err     error    // the first thing that went wrong; nothing is asked after it
+	answers []answer // in request order
+	err     error    // the first error; no further requests are sent after it
 }
 
-// answer is what was said to one request of a play.
+// response is the result of one request in a scenario.
 type answer struct {
 	api, probe string
 	version    int16
 	flat       flat
 }
 
-// ask sends a request and notes the answer under a name; the answer is nil if the connection was closed.
+// request sends a request and records the response under a name. It returns nil if the connection was closed.
 func (s *stage) ask(what string, req kmsg.Request) kmsg.Response {
 	return s.start(what, req)()
 }
 
-// start sends a request that may be answered late, and returns what waits for the answer.
+// start sends a request whose response may be delayed, and returns a function that waits for it.
 func (s *stage) start(what string, req kmsg.Request) func() kmsg.Response {
 	at := len(s.answers)
 	s.answers = append(s.answers, answer{})
@@ -75,13 +75,13 @@ func (s *stage) start(what string, req kmsg.Request) func() kmsg.Response {
 	}
 }
 
-// version is the one in which a client of this age sends a request.
+// version returns the version that a client of this age uses for an API.
 func (s *stage) version(key int16) int16 {
 	r := s.common[key]
 	return min(max(s.age, r.min), r.max)
 }
 
-// play lets clients of all ages play on both sides and compares what they were answered.
+// runScenario runs a scenario on both brokers for every client age and compares the responses.
 func (c *comparison) play(ctx context.Context, p play) error {
 	common := map[int16]versionRange{}
 	for key, k := range c.kafka.versions {
@@ -101,7 +101,7 @@ func (c *comparison) play(ctx context.Context, p play) error {
 		for i := range min(len(sides[0].answers), len(sides[1].answers)) {
 			theirs, mine := &sides[0].answers[i], &sides[1].answers[i]
 			if theirs.flat == nil || mine.flat == nil || theirs.probe != mine.probe {
-				break // the sides have parted; the answer before tells why
+				break // the brokers diverged; the previous response shows why
 			}
 			c.pairs++
 			c.compare(theirs.api, p.name+": "+theirs.probe, theirs.version, theirs.flat, mine.flat)
@@ -110,5 +110,5 @@ func (c *comparison) play(ctx context.Context, p play) error {
 	return nil
 }
 
-// plays ends with those of records, whose last one leaves Apache Kafka without a coordinator for groups.
+// scenarios returns the record scenarios last, because the final one leaves Apache Kafka without a group coordinator.
 func plays() []play { return slices.Concat(groupPlays(), transactionPlays(), recordPlays()) }

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// cast is the members of one group in a play, which has a group of its own for each age.
+// groupRun drives the members of one group in a scenario. Each client age uses its own group.
 type cast struct {
 	*stage
 	group string
@@ -14,7 +14,7 @@ type cast struct {
 
 func (s *stage) cast(name string) cast { return cast{s, fmt.Sprintf("d-%s-v%d", name, s.age)} }
 
-// member is what a member knows of itself.
+// member is a group member's client-side state.
 type member struct {
 	id, instance string
 	generation   int32
@@ -38,10 +38,10 @@ func (c cast) joining(m member, protocols ...string) *kmsg.JoinGroupRequest {
 	return req
 }
 
-// subscription is a consumer's, to the topic d-orders.
+// subscription is an encoded consumer subscription to d-orders.
 var subscription = append([]byte{0, 0, 0, 0, 0, 1, 0, 8}, "d-orders\xff\xff\xff\xff"...)
 
-// join joins, with the id that a member is told to come back with from version 4 on.
+// join joins the group. From version 4 on, it retries with the member id that the broker assigns.
 func (c cast) join(what string, m member, protocols ...string) member {
 	resp, _ := c.ask(what, c.joining(m, protocols...)).(*kmsg.JoinGroupResponse)
 	if resp != nil && resp.ErrorCode == 79 { // MEMBER_ID_REQUIRED
@@ -109,7 +109,7 @@ func (c cast) leave(what string, members ...member) {
 	c.ask(what, req)
 }
 
-// look describes and lists the group, and asks for its offsets.
+// inspect describes and lists the group, and fetches its offsets.
 func (c cast) look(what string) {
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{c.group}
@@ -147,31 +147,31 @@ func groupPlays() []play {
 	}
 }
 
-// oneMember is a group of one, from its birth to its end, with everything that it may do wrong.
+// oneMember covers the lifecycle of a single-member group, including invalid requests.
 func oneMember(s *stage) {
 	c := s.cast("alone")
 	m := c.join("it joins", member{}, "range", "sticky")
-	c.heartbeat("it beats before it has synced", m)
+	c.heartbeat("heartbeat before sync", m)
 	c.commit("it commits before it has synced", m)
 	c.look("before it has synced")
 	c.sync("it syncs by another protocol", m, func(r *kmsg.SyncGroupRequest) { r.Protocol = kmsg.StringPtr("sticky") }, m)
 	c.sync("it syncs as another type", m, func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") }, m)
 	c.sync("it syncs", m, nil, m)
 	c.sync("it syncs again", m, nil)
-	c.heartbeat("it beats", m)
+	c.heartbeat("heartbeat", m)
 	late := m
 	late.generation--
-	c.heartbeat("it beats of an old generation", late)
+	c.heartbeat("heartbeat with a stale generation", late)
 	c.sync("it syncs in an old generation", late, nil)
 	c.commit("it commits in an old generation", late)
 	late.generation += 2
-	c.heartbeat("it beats of a generation to come", late)
+	c.heartbeat("heartbeat with a future generation", late)
 	c.commit("it commits", m)
-	c.commit("somebody from outside commits", member{generation: -1})
-	c.heartbeat("a stranger beats", member{id: "stranger", generation: m.generation})
-	c.commit("a stranger commits", member{id: "stranger", generation: m.generation})
-	c.leave("a stranger leaves", member{id: "stranger"})
-	c.ask("a stranger joins", c.joining(member{id: "stranger"}))
+	c.commit("a non-member commits", member{generation: -1})
+	c.heartbeat("heartbeat from an unknown member", member{id: "stranger", generation: m.generation})
+	c.commit("an unknown member commits", member{id: "stranger", generation: m.generation})
+	c.leave("an unknown member leaves", member{id: "stranger"})
+	c.ask("an unknown member joins", c.joining(member{id: "stranger"}))
 	c.ask("one joins that shares no protocol", c.joining(member{}, "other"))
 	connect := c.joining(member{})
 	connect.ProtocolType = "connect"
@@ -182,24 +182,24 @@ func oneMember(s *stage) {
 	again := c.join("it joins again", m, "range", "sticky")
 	c.sync("it syncs after that", again, nil, again)
 	c.leave("it leaves", again)
-	c.heartbeat("it beats after it has left", again)
+	c.heartbeat("heartbeat after leaving", again)
 	c.leave("it leaves once more", again)
 	c.look("when it is empty")
-	c.commit("somebody commits to the empty group", member{generation: -1})
+	c.commit("a non-member commits to the empty group", member{generation: -1})
 	c.removeOffsets("offsets are deleted of the empty group")
 	c.remove("it is deleted")
 	c.remove("it is deleted again")
 	c.look("when it is gone")
 }
 
-// twoMembers is a rebalance: the second comes while the first is settled.
+// twoMembers covers a rebalance: a second member joins a stable group.
 func twoMembers(s *stage) {
 	c := s.cast("two")
 	first := c.join("the first joins", member{})
 	c.sync("the first syncs", first, nil, first)
 	second := member{}
 	if c.version(int16(kmsg.JoinGroup)) >= 4 {
-		if resp, ok := c.ask("the second asks for an id", c.joining(second)).(*kmsg.JoinGroupResponse); ok {
+		if resp, ok := c.ask("the second requests an id", c.joining(second)).(*kmsg.JoinGroupResponse); ok {
 			second.id = resp.MemberID
 		}
 	}
@@ -212,7 +212,7 @@ func twoMembers(s *stage) {
 			break
 		}
 	}
-	c.heartbeat("the first beats during the rebalance", first)
+	c.heartbeat("heartbeat during the rebalance", first)
 	c.sync("the first syncs during the rebalance", first, nil, first)
 	c.commit("the first commits during the rebalance", first)
 	c.look("during the rebalance")
@@ -229,27 +229,27 @@ func twoMembers(s *stage) {
 	}())
 	c.sync("the leader syncs", first, nil, first, second)
 	following()
-	c.heartbeat("the first beats when all is well", first)
-	c.look("when both are settled")
+	c.heartbeat("heartbeat after the rebalance", first)
+	c.look("when the group is stable")
 	c.leave("the second leaves", second)
-	c.heartbeat("the first beats when the second has left", first)
+	c.heartbeat("heartbeat after the second has left", first)
 	c.leave("both leave, of whom one has left", first, second)
 }
 
-// staticMember is a member with an instance id (KIP-345), and another process that comes with the same one.
+// staticMember covers a member with an instance id (KIP-345) and a second process with the same id.
 func staticMember(s *stage) {
 	c := s.cast("static")
 	m := c.join("it joins", member{instance: "one"})
 	c.sync("it syncs", m, nil, m)
-	c.heartbeat("it beats", m)
+	c.heartbeat("heartbeat", m)
 	next := c.join("another process joins by its instance id", member{instance: "one"})
-	c.heartbeat("the first process beats", m)
+	c.heartbeat("heartbeat from the fenced process", m)
 	c.sync("the first process syncs", m, nil)
 	c.commit("the first process commits", m)
 	c.ask("the first process joins", c.joining(m))
 	c.sync("the second process syncs", next, nil, next)
 	c.commit("the second process commits", next)
-	c.heartbeat("an instance beats that is not there", member{id: next.id, instance: "two", generation: next.generation})
+	c.heartbeat("heartbeat from an unknown instance", member{id: next.id, instance: "two", generation: next.generation})
 	c.look("with a static member")
 	c.leave("the first process leaves", m)
 	c.leave("an instance leaves that is not there", member{instance: "two"})

@@ -14,15 +14,15 @@ import (
 func recordPlays() []play {
 	return []play{
 		{"a fetch session", [2]int16{7, 18}, fetchSession},
-		{"a fetch session whose topic goes", [2]int16{7, 18}, sessionOfDeletedTopic},
+		{"a fetch session whose topic is deleted", [2]int16{7, 18}, sessionOfDeletedTopic},
 		{"a fetch that may wait", [2]int16{4, 13}, fetchThatWaits},
 		{"an idempotent producer", [2]int16{3, 13}, idempotentProducer},
-		{"a topic's life", [2]int16{1, 13}, topicLife},
-		{"the groups' topic", [2]int16{13, 13}, groupsTopic}, // last: it deletes it
+		{"topic lifecycle", [2]int16{1, 13}, topicLife},
+		{"the groups' topic", [2]int16{13, 13}, groupsTopic}, // must be last: it deletes the topic
 	}
 }
 
-// topic creates a topic that each age has for itself, and returns its name. It is no part of the comparison.
+// topic creates a topic for this client age and returns its name. The response is not compared.
 func (s *stage) topic(name string, partitions int32, configs ...string) string {
 	name = fmt.Sprintf("d-%s-v%d", name, s.age)
 	configs = append(configs, "retention.ms", "-1") // its records are old
@@ -38,7 +38,7 @@ func (s *stage) topic(name string, partitions int32, configs ...string) string {
 	return name
 }
 
-// arrange sends a request whose answer is not compared.
+// arrange sends a request whose response is not compared.
 func (s *stage) arrange(req kmsg.Request) kmsg.Response {
 	if s.err != nil {
 		return nil
@@ -52,12 +52,12 @@ func (s *stage) arrange(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// learn waits until a topic has leaders that answer, and notes its id.
+// learn waits until a topic's leaders respond, and records its id.
 func (s *stage) learn(name string, partitions int32) {
-	s.until("topic "+name+" does not get ready", func() bool { return s.ready(name, partitions) })
+	s.until("topic "+name+" is not ready", func() bool { return s.ready(name, partitions) })
 }
 
-// until waits for something that brokers do a little after they said so.
+// until waits for a change that brokers apply shortly after acknowledging it.
 func (s *stage) until(otherwise string, done func() bool) {
 	ctx, cancel := context.WithTimeout(s.ctx, answerTimeout)
 	defer cancel()
@@ -67,12 +67,12 @@ func (s *stage) until(otherwise string, done func() bool) {
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			s.err = fmt.Errorf("%s: %w; the last answer was %v", otherwise, ctx.Err(), s.answers[max(len(s.answers)-1, 0):])
+			s.err = fmt.Errorf("%s: %w; last response: %v", otherwise, ctx.Err(), s.answers[max(len(s.answers)-1, 0):])
 		}
 	}
 }
 
-// gone looks whether a deleted topic is unknown. Apache Kafka's brokers serve it a little longer.
+// gone reports whether a deleted topic is unknown. Apache Kafka's brokers serve it for a short time after deletion.
 func (s *stage) gone(name string) bool {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
@@ -86,7 +86,7 @@ func (s *stage) gone(name string) bool {
 	return seen != nil && seen.Topics[0].ErrorCode != 0 && listed != nil && listed.Topics[0].Partitions[0].ErrorCode != 0
 }
 
-// ready looks whether all partitions of a topic can be read. Apache Kafka's metadata have them a little before that.
+// ready reports whether all partitions of a topic are readable. Apache Kafka lists them in metadata slightly earlier.
 func (s *stage) ready(name string, partitions int32) bool {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
@@ -124,7 +124,7 @@ func (s *stage) write(topic string, partition int32, records int) {
 	}
 }
 
-// fetchSession is what a consumer with many partitions does (KIP-227).
+// fetchSession covers the incremental fetch session of a consumer with many partitions (KIP-227).
 func fetchSession(s *stage) {
 	topic := s.topic("session", 3)
 	s.write(topic, 0, 3)
@@ -159,9 +159,9 @@ func fetchSession(s *stage) {
 	fetch("nothing is new", nil, map[int32]int64{0: 3})
 	epoch = 2
 	s.write(topic, 1, 4)
-	fetch("one partition has news", nil, nil)
+	fetch("one partition has new records", nil, nil)
 	epoch = 3
-	fetch("the news are asked for again", nil, nil)
+	fetch("the new records are requested again", nil, nil)
 	epoch = 4
 	fetch("one is forgotten", []int32{1}, nil)
 	epoch = 5
@@ -179,7 +179,7 @@ func fetchSession(s *stage) {
 	fetch("it goes on after its end", nil, nil)
 }
 
-// sessionOfDeletedTopic deletes one of two topics that a session reads, and makes it again with fewer partitions.
+// sessionOfDeletedTopic deletes one of two topics that a session reads, and recreates it with fewer partitions.
 func sessionOfDeletedTopic(s *stage) {
 	stays, goes := s.topic("stays", 1), s.topic("goes", 2)
 	old := s.broker.id(goes)
@@ -201,17 +201,17 @@ func sessionOfDeletedTopic(s *stage) {
 	fetch("both are there", kmsg.FetchRequestTopic{Topic: stays, TopicID: s.broker.id(stays), Partitions: []kmsg.FetchRequestTopicPartition{partition(0)}}, gone)
 	s.delete(goes)
 	fetch("one was deleted")
-	fetch("it is asked for again", gone)
+	fetch("the deleted topic is requested again", gone)
 	s.topic("goes", 1)
 	fetch("it was made again")
 	session, epoch = 0, 0
-	fetch("a new session asks for the old one", gone)
+	fetch("a new session requests the old topic", gone)
 }
 
-// fetchThatWaits asks for records that do not come, beside partitions with errors: which of them are worth an answer before its time?
+// fetchLongPoll fetches an idle partition together with failing ones, to compare which errors cause an early response.
 func fetchThatWaits(s *stage) {
 	if s.age > 4 && s.age < 12 {
-		return // as the youngest
+		return // same behavior as age 4
 	}
 	topic := s.topic("waits", 2)
 	s.write(topic, 1, 3)
@@ -240,8 +240,8 @@ func fetchThatWaits(s *stage) {
 	}
 	epoch = 0
 	fetch("a session begins with a missing topic", unknown)
-	fetch("the session goes on", nil...)
-	fetch("the session asks anew", unknown)
+	fetch("the session continues", nil...)
+	fetch("the session requests the topic again", unknown)
 }
 
 // delete deletes a topic and waits until it is unknown.
@@ -253,7 +253,7 @@ func (s *stage) delete(name string) {
 	s.until("topic "+name+" does not go", func() bool { return s.gone(name) })
 }
 
-// idempotentProducer writes in order, again, with gaps, and after it was fenced.
+// idempotentProducer produces in sequence, with duplicates, with gaps, and after being fenced.
 func idempotentProducer(s *stage) {
 	topic := s.topic("idempotent", 1)
 	init := func(what string, id int64, epoch int16) *kmsg.InitProducerIDResponse {
@@ -288,17 +288,17 @@ func idempotentProducer(s *stage) {
 	for i := range int32(6) {
 		produce("it goes on by one", 0, 5+i, 1)
 	}
-	produce("it sends what is long past", 0, 0, 2)
+	produce("an old duplicate", 0, 0, 2)
 	describe("what is known of it")
 	produce("it has a new epoch and goes on", 1, 11, 1)
 	produce("it has a new epoch", 1, 0, 1)
 	produce("its old epoch goes on", 0, 11, 1)
 	describe("what is known of its new epoch")
-	init("it asks for a new epoch", given.ProducerID, 1)
-	produce("nobody's id comes in the middle", 0, 0, 1)
+	init("epoch bump", given.ProducerID, 1)
+	produce("an unknown producer id", 0, 0, 1)
 }
 
-// topicLife is a topic that grows, loses records, changes and goes.
+// topicLifecycle creates a topic, deletes records, adds partitions, alters configs and deletes the topic.
 func topicLife(s *stage) {
 	name := fmt.Sprintf("d-life-v%d", s.age)
 	create := kmsg.NewPtrCreateTopicsRequest()
@@ -375,7 +375,7 @@ func topicLife(s *stage) {
 	drop.Topics = append(drop.Topics, d)
 	s.ask("it is deleted", drop)
 	s.until("topic "+name+" does not go", func() bool { return s.gone(name) })
-	if s.version(int16(kmsg.Metadata)) >= 4 { // older clients make it anew by asking
+	if s.version(int16(kmsg.Metadata)) >= 4 { // older versions auto-create the topic
 		metadata("when it is gone")
 	}
 	fetch("when it is gone", 0)
@@ -385,7 +385,7 @@ func topicLife(s *stage) {
 	offsets("when it was created again")
 }
 
-// groupsTopic is what clients may do with the topic that Kafka keeps its groups in.
+// groupsTopic covers client operations on __consumer_offsets.
 func groupsTopic(s *stage) {
 	const name = "__consumer_offsets"
 	s.learn(name, 1)

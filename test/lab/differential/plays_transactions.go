@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// writer is a transactional producer of a play, which has an id of its own for each age.
+// writer is a transactional producer in a scenario. Each client age uses its own transactional id.
 type writer struct {
 	*stage
 	id    string
@@ -17,7 +17,7 @@ type writer struct {
 
 func (s *stage) writer(name string) *writer {
 	w := &writer{stage: s, id: fmt.Sprintf("d-%s-v%d", name, s.age), who: -1, epoch: -1}
-	w.persist("the coordinator of its id", func() kmsg.Request { // Apache Kafka makes its topic for them when it is first asked
+	w.persist("the coordinator of its id", func() kmsg.Request { // Apache Kafka creates its transaction state topic on first use
 		return &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKey: w.id, CoordinatorKeys: []string{w.id}}
 	}, func(r kmsg.Response) int16 {
 		if resp := r.(*kmsg.FindCoordinatorResponse); len(resp.Coordinators) > 0 {
@@ -28,10 +28,11 @@ func (s *stage) writer(name string) *writer {
 	return w
 }
 
-// Codes that say: the same request works in a moment.
+// retriableCodes are the error codes of transient failures.
 var passing = map[int16]bool{14: true, 15: true, 16: true, 51: true}
 
-// persist sends a request until its answer is final, and notes that one. How often it has to ask is a matter of time.
+// retry repeats a request until the response is final, and records only that response, because the number of attempts
+// depends on timing.
 func (w *writer) persist(what string, request func() kmsg.Request, code func(kmsg.Response) int16) kmsg.Response {
 	for {
 		before := len(w.answers)
@@ -40,7 +41,7 @@ func (w *writer) persist(what string, request func() kmsg.Request, code func(kms
 			return resp
 		}
 		if w.ctx.Err() != nil {
-			w.err = fmt.Errorf("%s: still answered with code %d", what, code(resp))
+			w.err = fmt.Errorf("%s: still failing with code %d", what, code(resp))
 			return nil
 		}
 		w.answers = w.answers[:before]
@@ -62,7 +63,8 @@ func (w *writer) init(what string, change func(*kmsg.InitProducerIDRequest)) {
 	}
 }
 
-// add takes partitions of a topic in; from version 4 on it asks as a broker does, which may only want to know.
+// add adds partitions of a topic to the transaction. From version 4 on, it uses the inter-broker form, which can be
+// verify-only.
 func (w *writer) add(what string, verify bool, topic string, partitions ...int32) {
 	w.persist(what, func() kmsg.Request {
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
@@ -111,7 +113,7 @@ func (w *writer) commitOffset(what, group string, change func(*kmsg.TxnOffsetCom
 	})
 }
 
-// look describes and lists the transaction, and asks for a group's offsets.
+// inspect describes and lists the transaction, and fetches a group's offsets.
 func (w *writer) look(what, group string) {
 	w.ask(what, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{w.id, "nobody's", ""}})
 	list := kmsg.NewPtrListTransactionsRequest()
@@ -129,7 +131,8 @@ func (w *writer) look(what, group string) {
 	w.ask(what, fetch)
 }
 
-// settled waits until a transaction is complete, so that both sides answer what comes next alike.
+// awaitCompletion waits until a transaction is complete, so that both brokers handle the next request in the same
+// state.
 func (w *writer) settled() {
 	for w.ctx.Err() == nil && w.err == nil {
 		req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{w.id}}
@@ -155,7 +158,7 @@ func transactionPlays() []play {
 	}
 }
 
-// oneTransaction is a producer's life, with everything that it may do wrong.
+// oneTransaction covers the lifecycle of a transactional producer, including invalid requests.
 func oneTransaction(s *stage) {
 	w := s.writer("txn")
 	group := w.id + "-group"
@@ -173,22 +176,22 @@ func oneTransaction(s *stage) {
 	w.add("a topic that is not there", false, missing, 0)
 	w.add("a partition that is not there", false, orders, 0, 99)
 	if w.version(int16(kmsg.AddPartitionsToTxn)) >= 4 {
-		w.add("a look before anything was added", true, orders, 0)
+		w.add("verify before any partition is added", true, orders, 0)
 	}
 	w.add("two partitions", false, orders, 0, 1)
 	w.add("one of them again", false, orders, 1)
 	if w.version(int16(kmsg.AddPartitionsToTxn)) >= 4 {
-		w.add("a look at what has been added, and at more", true, orders, 0, 2)
+		w.add("verify added and other partitions", true, orders, 0, 2)
 	}
-	w.look("under way", "")
+	w.look("ongoing", "")
 	stranger := *w
 	stranger.who++
 	stranger.add("another producer id", false, orders, 0)
 	stranger.end("another producer id", true)
 	stranger = *w
 	stranger.epoch++
-	stranger.add("an epoch to come", false, orders, 0)
-	stranger.end("an epoch to come", true)
+	stranger.add("a future epoch", false, orders, 0)
+	stranger.end("a future epoch", true)
 	w.commitOffset("offsets before the group was added", group, nil)
 	w.addGroup("a group", group)
 	w.commitOffset("offsets", group, nil)
@@ -200,22 +203,22 @@ func oneTransaction(s *stage) {
 	w.settled()
 	w.look("when it has committed", group)
 	again := before
-	again.end("it commits again, as if it had not heard", true)
+	again.end("retried commit", true)
 	again = before
-	again.end("it aborts what it has committed", false)
+	again.end("abort after commit", false)
 	w.settled()
 	w.add("the next one", false, orders, 0)
 	before = *w
 	w.end("it aborts", false)
 	w.settled()
 	again = before
-	again.end("it aborts again, as if it had not heard", false)
+	again.end("retried abort", false)
 	again = before
-	again.end("it commits what it has aborted", true)
+	again.end("commit after abort", true)
 	w.look("when it has aborted", group)
 }
 
-// fencedProducer has a second process come with the id of a first, in the middle of a transaction.
+// fencedProducer starts a second producer with the same id in the middle of a transaction.
 func fencedProducer(s *stage) {
 	first := s.writer("fenced")
 	first.init("the first begins", nil)
@@ -232,7 +235,7 @@ func fencedProducer(s *stage) {
 	second.end("the second commits", true)
 }
 
-// resumedProducer is one that asks for a new epoch after an error (KIP-360).
+// resumedProducer covers an epoch bump after an error (KIP-360).
 func resumedProducer(s *stage) {
 	w := s.writer("resumed")
 	w.init("it begins", nil)
@@ -241,8 +244,8 @@ func resumedProducer(s *stage) {
 	}
 	who, epoch := w.who, w.epoch
 	w.init("it goes on", had(who, epoch))
-	w.init("it has not heard the answer", had(who, epoch))
-	w.init("an epoch to come", had(who, w.epoch+5))
+	w.init("retried epoch bump", had(who, epoch))
+	w.init("a future epoch", had(who, w.epoch+5))
 	w.init("another producer id", had(who+1, epoch))
 	w.init("an id without an epoch", had(who, -1))
 	w.add("it adds", false, orders, 0)

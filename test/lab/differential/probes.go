@@ -7,15 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// unknownID is the id of no topic.
+// unknownID is a topic id that does not exist.
 var unknownID = [16]byte{0xde, 0xad, 1}
 
-// probes are all requests, in an order in which those that change something come late.
+// probes returns all requests, with those that modify state last.
 func probes() []probe {
 	return slices.Concat(metadataProbes(), readProbes(), groupProbes(), describeProbes(), featureProbes(), writeProbes(), adminProbes())
 }
 
-// rawProbes are frames that are no requests; each begins with its length.
+// rawProbes returns malformed frames, each with its length prefix.
 func rawProbes() []rawProbe {
 	header := func(key, version int16, rest ...byte) []byte {
 		b := []byte{0, 0, 0, 0, byte(key >> 8), byte(key), byte(version >> 8), byte(version), 0, 0, 0, 7, 0xff, 0xff}
@@ -42,7 +42,7 @@ func metadataProbes() []probe {
 	metadata := func(name string, min int16, change func(b *broker, req *kmsg.MetadataRequest, version int16)) probe {
 		return probe{name, func(b *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrMetadataRequest()
-			req.AllowAutoTopicCreation = version < 4 // nobody can ask for less there
+			req.AllowAutoTopicCreation = version < 4 // these versions cannot disable auto-creation
 			change(b, req, version)
 			return req
 		}, min}
@@ -103,7 +103,7 @@ func produceTo(b *broker, topic string, partition int32, batch []byte) *kmsg.Pro
 	return req
 }
 
-// id is a topic's id, that of none for a topic that is not there.
+// id returns a topic's id, or unknownID if the topic does not exist.
 func (b *broker) id(topic string) [16]byte {
 	if id, ok := b.topics[topic]; ok {
 		return id
@@ -239,5 +239,5 @@ func describeProbes() []probe {
 	}
 }
 
-// versioned is a name that each version has for itself.
+// versioned returns a name that is unique to a version.
 func versioned(name string, version int16) string { return fmt.Sprintf("%s-v%d", name, version) }

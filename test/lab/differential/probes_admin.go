@@ -37,7 +37,7 @@ func createProbes() []probe {
 	return []probe{
 		create("a topic", func(*request, *topic) {}),
 		create("a topic that is there", func(_ *request, t *topic) { t.Topic = orders }),
-		create("only to try", func(r *request, t *topic) { r.ValidateOnly, t.Topic = true, "d-tried" }),
+		create("validate only", func(r *request, t *topic) { r.ValidateOnly, t.Topic = true, "d-tried" }),
 		create("with the broker's defaults", func(_ *request, t *topic) { t.Topic += "-defaults"; t.NumPartitions, t.ReplicationFactor = -1, -1 }),
 		create("a bad name", func(_ *request, t *topic) { t.Topic = "bad name" }),
 		create("an empty name", func(_ *request, t *topic) { t.Topic = "" }),
@@ -131,14 +131,14 @@ func changeProbes() []probe {
 		reassign("to no broker", 0, []int32{}, place{orders, 0}),
 		reassign("to one broker twice", 0, []int32{1, 1}, place{orders, 0}),
 		reassign("of missing topics and partitions", 0, []int32{1}, place{missing, 0}, place{orders, 99}),
-		reassign("an end of what is not on its way", 0, nil, place{orders, 0}),
+		reassign("cancellation without a reassignment", 0, nil, place{orders, 0}),
 		{"all", func(*broker, int16) kmsg.Request { return kmsg.NewPtrListConfigResourcesRequest() }, 0},
 		{"those of topics", func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrListConfigResourcesRequest()
 			req.ResourceTypes = []int8{2, 99}
 			return req
 		}, 1},
-		grow("more, only to try", orders, 5, true),
+		grow("more, validate only", orders, 5, true),
 		grow("as many", orders, 3, false),
 		grow("fewer", orders, 1, false),
 		grow("none", orders, 0, false),
@@ -201,7 +201,7 @@ func configProbes() []probe {
 		change("added to an empty list", topic, empty, "leader.replication.throttled.replicas", add, v("")),
 		change("a group's", 32, group, "no.such", set, v("1")),
 		change("no name", topic, "", "retention.ms", set, v("1")),
-		change("added to what is no list", topic, empty, "retention.ms", add, v("1")),
+		change("appended to a non-list config", topic, empty, "retention.ms", add, v("1")),
 		change("an unknown operation", topic, empty, "retention.ms", 9, v("1")),
 		change("one twice", topic, empty, "retention.ms", set, v("60000"), "retention.ms"),
 		change("a missing topic's", topic, missing, "retention.ms", set, v("1")),

@@ -2,7 +2,8 @@ package differential
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// featureProbes are about what neither broker is set up for: logins, permissions, quotas, transactions, a second directory.
+// featureProbes cover features that neither broker is configured for: authentication, ACLs, quotas, transactions and a
+// second log directory.
 func featureProbes() []probe {
 	ask := func(name string, min int16, request kmsg.Request) probe {
 		return probe{name, func(*broker, int16) kmsg.Request { return request }, min}
@@ -35,16 +36,16 @@ func featureProbes() []probe {
 		ask("a login", 0, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}),
 		ask("a login without a handshake", 0, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00alice\x00secret")}),
 		ask("a token", 0, &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: -1}),
-		ask("a token that lives on", 0, &kmsg.RenewDelegationTokenRequest{HMAC: []byte("hmac"), RenewTimeMillis: -1}),
-		ask("a token that ends", 0, &kmsg.ExpireDelegationTokenRequest{HMAC: []byte("hmac"), ExpiryPeriodMillis: -1}),
+		ask("token renewal", 0, &kmsg.RenewDelegationTokenRequest{HMAC: []byte("hmac"), RenewTimeMillis: -1}),
+		ask("token expiry", 0, &kmsg.ExpireDelegationTokenRequest{HMAC: []byte("hmac"), ExpiryPeriodMillis: -1}),
 		ask("all tokens", 0, &kmsg.DescribeDelegationTokenRequest{}),
 		ask("all quotas", 0, kmsg.NewPtrDescribeClientQuotasRequest()),
-		ask("a quota that goes", 0, quota(true)),
+		ask("quota removal", 0, quota(true)),
 		ask("a new quota", 0, quota(false)),
 		ask("all users", 0, users()),
 		ask("a user", 0, users("alice")),
 		ask("one user twice", 0, users("alice", "alice")),
-		ask("a user's credentials that go", 0, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "alice", Mechanism: 1}}}),
+		ask("credential removal", 0, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "alice", Mechanism: 1}}}),
 		ask("all transactions", 0, kmsg.NewPtrListTransactionsRequest()),
 		ask("transactions in some states", 0, &kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing", "Nonsense"}, DurationFilterMillis: -1}),
 		ask("some transactions", 0, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx", ""}}),

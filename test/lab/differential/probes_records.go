@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// A place is a partition as a request names it.
+// A topicPartition identifies a partition in a request.
 type place struct {
 	topic     string
 	partition int32
@@ -39,12 +39,12 @@ func listProbes() []probe {
 	first := place{orders, 0}
 	return []probe{
 		list("latest", 0, -1, -1, 0, first, place{empty, 0}),
-		list("latest of what is committed", 2, -1, -1, 1, first),
+		list("latest with read_committed", 2, -1, -1, 1, first),
 		list("earliest", 0, -2, -1, 0, first, place{empty, 0}),
 		list("the highest time", 7, -3, -1, 0, first, place{empty, 0}),
 		list("the earliest local", 8, -4, -1, 0, first, place{empty, 0}),
 		list("the latest tiered", 9, -5, -1, 0, first, place{empty, 0}),
-		list("what waits for its upload", 11, -6, -1, 0, first, place{empty, 0}),
+		list("the earliest pending upload", 11, -6, -1, 0, first, place{empty, 0}),
 		list("an unknown special time", 0, -99, -1, 0, first),
 		list("the highest time in a version before it", 0, -3, -1, 0, first),
 		list("by time", 0, firstTime+1500, -1, 0, first),
@@ -110,11 +110,11 @@ func fetchProbes() []probe {
 		fetch("beyond the end", 0, first, func(_ *kmsg.FetchRequest, p *partition) { p.FetchOffset = 1000 }),
 		fetch("from a negative offset", 0, first, func(_ *kmsg.FetchRequest, p *partition) { p.FetchOffset = -1 }),
 		fetch("of one byte", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = 1, 1 }),
-		fetch("of what is committed", 0, first, func(r *kmsg.FetchRequest, _ *partition) { r.IsolationLevel = 1 }),
+		fetch("with read_committed", 0, first, func(r *kmsg.FetchRequest, _ *partition) { r.IsolationLevel = 1 }),
 		fetch("missing topics and partitions", 0, []place{{missing, 0}, {orders, 99}, {empty, -1}}, plain),
 		fetch("nothing", 0, nil, plain),
 		fetch("one partition twice", 0, []place{{orders, 0}, {orders, 0}}, plain),
-		fetch("with the epoch of what it has, which is to come", 12, first, func(_ *kmsg.FetchRequest, p *partition) { p.LastFetchedEpoch, p.FetchOffset = 1000, 3 }),
+		fetch("with a future last fetched epoch", 12, first, func(_ *kmsg.FetchRequest, p *partition) { p.LastFetchedEpoch, p.FetchOffset = 1000, 3 }),
 		fetch("no bytes at all", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = 0, 0 }),
 		fetch("a negative number of bytes", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = -1, -1 }),
 		fetch("with an epoch of the future", 9, first, func(_ *kmsg.FetchRequest, p *partition) { p.CurrentLeaderEpoch = 1000 }),
@@ -172,14 +172,14 @@ func writeProbes() []probe {
 			r.Topics[0].Partitions = append(r.Topics[0].Partitions, p)
 		}),
 		write("no topics", empty, 0, plain, func(r *kmsg.ProduceRequest) { r.Topics = nil }),
-		write("a batch that says it is of control", empty, 0, control, as),
-		write("a batch that says it is of a transaction", empty, 0, transactional, as),
+		write("a control batch", empty, 0, control, as),
+		write("a batch with the transactional flag", empty, 0, transactional, as),
 		write("wrong offset deltas", empty, 0, sealed(func(b []byte) { b[26] = 5 }), as),
 		write("a wrong number of records", empty, 0, sealed(func(b []byte) { b[60] = 5 }), as),
 		write("the flag of the broker's time", empty, 0, sealed(func(b []byte) { b[22] |= 8 }), as),
 		write("an unknown codec", empty, 0, sealed(func(b []byte) { b[22] |= 7 }), as),
 		write("a wrong CRC", empty, 0, changed(func(b []byte) { b[len(b)-1] ^= 1 }), as),
-		write("a batch cut short", empty, 0, plain[:len(plain)-3], as),
+		write("a truncated batch", empty, 0, plain[:len(plain)-3], as),
 		write("two batches", empty, 0, append(append([]byte(nil), plain...), plain...), as),
 		write("an unknown format", empty, 0, changed(func(b []byte) { b[16] = 9 }), as),
 		write("a batch too large for the topic", small, 0, large, as),

@@ -13,16 +13,16 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// Run compares a node of ours with Apache Kafka, both started fresh, and tells where their answers differ. What is not listed in
-// Differences fails it, and so does what is listed and no longer differs.
+// Run starts a fresh duolog node and Apache Kafka and reports where their responses differ. It fails on a difference
+// that is not in Differences, and on a stale entry.
 func Run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("differential", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
 	cache := f.String("cache", ".cache/conformance", "where Apache Kafka is installed")
-	only := f.String("only", "", "send only requests of this API, and play only what has this name")
+	only := f.String("only", "", "run only the probes of this API or the scenario of this name")
 	all := f.Bool("all", false, "show the differences that are listed, too")
-	permissions := f.Bool("permissions", false, "compare how clients are refused that may not do everything")
-	_ = f.Parse(args) // ends the program if it fails
+	permissions := f.Bool("permissions", false, "compare authorization failures for clients with restricted access")
+	_ = f.Parse(args) // exits on error
 	return run(ctx, *binary, *cache, *only, *all, *permissions)
 }
 
@@ -62,7 +62,7 @@ func run(ctx context.Context, binary, cache, only string, all, permissions bool)
 	return report(findings, pairs, all, only != "" || permissions)
 }
 
-// report shows what differs and judges it.
+// report prints the differences and fails on unlisted or stale ones.
 func report(findings []*Finding, pairs int, all, some bool) error {
 	unlisted := 0
 	for _, f := range findings {
@@ -79,11 +79,11 @@ func report(findings []*Finding, pairs int, all, some bool) error {
 		stale = Stale(findings)
 	}
 	for _, d := range stale {
-		fmt.Printf("STALE    %s, %s, %s: nothing differs there any more\n", d.API, d.Probe, d.Path)
+		fmt.Printf("STALE  %s, %s, %s: no difference found\n", d.API, d.Probe, d.Path)
 	}
-	fmt.Printf("%d pairs of answers compared, %d differences listed, %d not, %d entries stale\n", pairs, len(findings)-unlisted, unlisted, len(stale))
+	fmt.Printf("%d response pairs compared, %d known differences, %d unlisted, %d stale entries\n", pairs, len(findings)-unlisted, unlisted, len(stale))
 	if unlisted+len(stale) > 0 {
-		return errors.New("the answers and the list of differences disagree")
+		return errors.New("the responses do not match the list of known differences")
 	}
 	return nil
 }

@@ -13,34 +13,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// answerTimeout is how long a broker may take to answer one request.
+// responseTimeout is the timeout for one request.
 const answerTimeout = 10 * time.Second
 
-// maxAnswer bounds an answer's bytes.
+// maxResponseBytes limits the size of a response.
 const maxAnswer = 64 << 20
 
-// errClosed says that the broker closed the connection instead of answering.
+// errClosed means that the broker closed the connection without responding.
 var errClosed = errors.New("the broker closed the connection")
 
-// errSilent says that the broker did neither in time.
-var errSilent = fmt.Errorf("the broker does not answer within %v", answerTimeout)
+// errSilent means that the broker neither responded nor closed the connection in time.
+var errSilent = fmt.Errorf("no response within %v", answerTimeout)
 
-// errForeign says that the broker answers in another protocol.
-var errForeign = fmt.Errorf("the broker answers more than %d bytes, or in another protocol", maxAnswer)
+// errWrongProtocol means that the broker responded in another protocol.
+var errForeign = fmt.Errorf("response exceeds %d bytes or uses another protocol", maxAnswer)
 
-// broker is one side: its address, and what the requests need to know of it.
+// broker is one side of the comparison: its address and the state needed to build requests.
 type broker struct {
 	name, address string
 	versions      map[int16]versionRange
 	topics        map[string][16]byte // ids of the fixture's topics
-	from          net.Addr            // of our side; nil: any
+	from          net.Addr            // local address; nil means any
 }
 
 type versionRange struct{ min, max int16 }
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("differential"))
 
-// ask sends one request on a connection of its own and returns the answer.
+// request sends one request on a new connection and returns the response.
 func (b *broker) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	body, err := b.exchange(ctx, formatter.AppendRequest(nil, req, 7))
 	if err != nil {
@@ -49,26 +49,26 @@ func (b *broker) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
 	if len(body) < 5 || binary.BigEndian.Uint32(body) != 7 {
-		return nil, fmt.Errorf("%s answers %x to correlation id 7", b.name, body[:min(len(body), 8)])
+		return nil, fmt.Errorf("%s responded with %x to correlation id 7", b.name, body[:min(len(body), 8)])
 	}
 	body = body[4:]
-	if resp.IsFlexible() && req.Key() != int16(kmsg.ApiVersions) { // whose answers have the old header for ever
+	if resp.IsFlexible() && req.Key() != int16(kmsg.ApiVersions) { // ApiVersions responses always use the old header
 		if body[0] != 0 {
-			return nil, fmt.Errorf("%s answers with %d tags in its header", b.name, body[0])
+			return nil, fmt.Errorf("%s sent %d tags in the response header", b.name, body[0])
 		}
 		body = body[1:]
 	}
 	return resp, resp.ReadFrom(body)
 }
 
-// exchange sends bytes that hold one request, its length included, and returns the body of the answer.
+// exchange sends one length-prefixed request and returns the response body.
 func (b *broker) exchange(ctx context.Context, request []byte) ([]byte, error) {
 	d := net.Dialer{LocalAddr: b.from}
 	conn, err := d.DialContext(ctx, "tcp", b.address)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = conn.Close() }() // nothing is left to be said
+	defer func() { _ = conn.Close() }() // the exchange is complete
 	if err := conn.SetDeadline(time.Now().Add(answerTimeout)); err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ var clusterNodes = []string{"duolog-1", "duolog-2", "duolog-3"}
 
 func clusterUp(ctx context.Context, e *engine) error {
 	if err := allHealthy(ctx, e, clusterFile); err != nil {
-		logs, _ := composeWith(ctx, e, clusterFile, "logs", "--tail", "20") // more to the error, where there is something
+		logs, _ := composeWith(ctx, e, clusterFile, "logs", "--tail", "20") // best effort, for the error message
 		return fmt.Errorf("%w\n%s", err, logs)
 	}
 	return nil
@@ -28,7 +28,7 @@ func clusterClients(suffix string) func(context.Context, *engine) error {
 	}
 }
 
-// clusterKill kills the first node's container, for good.
+// clusterKill permanently kills the first node's container.
 func clusterKill(ctx context.Context, e *engine) error {
 	if _, err := composeWith(ctx, e, clusterFile, "kill", clusterNodes[0]); err != nil {
 		return err
@@ -40,7 +40,7 @@ func clusterKill(ctx context.Context, e *engine) error {
 		}
 		nodes, err := e.run(ctx, "docker", "exec", id, "/duolog", "node", "list", "--bootstrap", "127.0.0.1:9292")
 		if err == nil && !strings.Contains(nodes, "no") {
-			err = errors.New("the dead node is shown to clients")
+			err = errors.New("the killed node is still advertised to clients")
 		}
 		return err
 	})

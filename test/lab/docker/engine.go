@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// engine is a Docker engine with everything it owns below one directory.
+// engine is a Docker engine with all its state in one directory.
 type engine struct {
 	dir    string
 	daemon *exec.Cmd
@@ -20,13 +20,13 @@ type engine struct {
 	log    string
 }
 
-// packages are what an engine and the compose file need, by the command that shows that they are there. Debian 13 has the client
-// apart from the engine.
+// packages lists the required Debian packages, each with a command that shows whether it is installed. Debian 13
+// packages the client separately from the engine.
 var packages = []struct{ command, name string }{
 	{"dockerd", "docker.io"}, {"docker", "docker-cli"}, {"docker-compose", "docker-compose"}, {"iptables", "iptables"},
 }
 
-// install fetches packages that lack, one after the other: one may bring what another one would.
+// install installs missing packages one at a time, because one may pull in another.
 func install(ctx context.Context) error {
 	if os.Getuid() != 0 {
 		return errors.New("a Docker engine needs root")
@@ -37,7 +37,7 @@ func install(ctx context.Context) error {
 			continue
 		}
 		if !updated {
-			_ = command(ctx, "apt-get", "update", "-q").Run() // an old list may do; if not, the next line says so
+			_ = command(ctx, "apt-get", "update", "-q").Run() // a stale package list may suffice; if not, the install fails
 			updated = true
 		}
 		out, err := command(ctx, "apt-get", "install", "-y", "-q", "--no-install-recommends", p.name).CombinedOutput()
@@ -54,7 +54,7 @@ func command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return c
 }
 
-// startEngine starts dockerd and waits until it answers. Stop ends it.
+// startEngine starts dockerd and waits until it responds. The caller must call stop.
 func startEngine(ctx context.Context) (*engine, error) {
 	dir, err := os.MkdirTemp("", "duolog-docker-")
 	if err != nil {
@@ -75,7 +75,7 @@ func startEngine(ctx context.Context) (*engine, error) {
 		return nil, errors.Join(err, log.Close(), os.RemoveAll(dir))
 	}
 	go func() {
-		_ = e.daemon.Wait() // its log says more
+		_ = e.daemon.Wait() // details are in its log
 		_ = log.Close()
 		close(e.ended)
 	}()
@@ -89,7 +89,7 @@ func startEngine(ctx context.Context) (*engine, error) {
 
 func (e *engine) host() string { return "unix://" + filepath.Join(e.dir, "docker.sock") }
 
-// run runs a command against the engine and returns what it printed.
+// run runs a command against the engine and returns its output.
 func (e *engine) run(ctx context.Context, name string, args ...string) (string, error) {
 	c := command(ctx, name, args...)
 	c.Env = append(c.Env, "DOCKER_HOST="+e.host(), "DOCKER_BUILDKIT=0")
@@ -100,8 +100,8 @@ func (e *engine) run(ctx context.Context, name string, args ...string) (string, 
 	return strings.TrimSpace(string(out)), nil
 }
 
-// probe runs a container that does nothing, with a port of its own: an engine may answer and still have no right to make namespaces,
-// control groups or rules of the firewall.
+// probe runs an empty container with a published port. An engine can respond and still lack the privileges to create
+// namespaces, cgroups or firewall rules.
 func (e *engine) probe(ctx context.Context) error {
 	dir := filepath.Join(e.dir, "probe")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -126,10 +126,10 @@ func (e *engine) probe(ctx context.Context) error {
 	return err
 }
 
-// readyLimit is how long anything may take to be there, on a machine that is busy.
+// readyLimit is the readiness timeout, sized for a busy machine.
 const readyLimit = 2 * time.Minute
 
-// await asks every 200 ms until check is content or the time is over.
+// await polls check every 200 ms until it succeeds or times out.
 func (e *engine) await(ctx context.Context, what string, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
@@ -142,25 +142,25 @@ func (e *engine) await(ctx context.Context, what string, check func() error) err
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready after %v: %w", what, readyLimit, err)
 		case <-e.ended:
-			return fmt.Errorf("%s: dockerd has ended: %w", what, err)
+			return fmt.Errorf("%s: dockerd exited: %w", what, err)
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }
 
-// stop ends the engine and removes what it owned.
+// stop stops the engine and removes its directory.
 func (e *engine) stop() {
-	_ = e.daemon.Process.Signal(syscall.SIGTERM) // an engine that has ended needs none
+	_ = e.daemon.Process.Signal(syscall.SIGTERM) // it may have exited
 	select {
 	case <-e.ended:
 	case <-time.After(30 * time.Second):
 		_ = e.daemon.Process.Kill()
 		<-e.ended
 	}
-	_ = os.RemoveAll(e.dir) // a temporary directory that stays does no harm
+	_ = os.RemoveAll(e.dir) // a leftover temporary directory is harmless
 }
 
-// last is the end of what a command printed.
+// last returns the tail of a command's output.
 func last(out []byte) string {
 	const most = 4 << 10
 	return string(out[max(0, len(out)-most):])

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// kafkaFiles are the compose files of docker/kafka: services as people have them for Apache Kafka's image, with our image's name. By each stands
-// an address that its clients on this machine use.
+// kafkaFiles maps each compose file in docker/kafka to an address for clients on the host. The files are typical Apache
+// Kafka service definitions with duolog's image name.
 var kafkaFiles = map[string]string{
 	"single.yaml": "127.0.0.1:9092", "variables.yaml": "127.0.0.1:9092", "file.yaml": "127.0.0.1:9092",
 	"combined.yaml": "127.0.0.1:39092", "isolated.yaml": "127.0.0.1:49092",
 }
 
-// kafkasServices starts each of the files, waits until every container is healthy, and lets a client on this machine write and read.
+// kafkaServices starts each file, waits until every container is healthy, and produces and consumes from the host.
 func kafkasServices(ctx context.Context, e *engine) error {
 	binary := filepath.Join(e.dir, "duolog")
 	if _, err := e.run(ctx, "go", "build", "-o", binary, "./cmd/duolog"); err != nil {
@@ -23,7 +23,7 @@ func kafkasServices(ctx context.Context, e *engine) error {
 	for name, address := range kafkaFiles {
 		file := filepath.Join("docker", "kafka", name)
 		if err := kafkaService(ctx, e, file, binary, address); err != nil {
-			logs, _ := composeWith(ctx, e, file, "logs", "--tail", "20") // more to the error, where there is something
+			logs, _ := composeWith(ctx, e, file, "logs", "--tail", "20") // best effort, for the error message
 			return fmt.Errorf("%s: %w\n%s", file, err, logs)
 		}
 		if _, err := composeWith(ctx, e, file, "down", "-v"); err != nil {
@@ -44,7 +44,7 @@ func kafkaService(ctx context.Context, e *engine, file, binary, address string) 
 		return err
 	}
 	for partition := range 6 {
-		err := e.await(ctx, "partition "+fmt.Sprint(partition), func() error { // a cluster that has just started gives shards to their leaders
+		err := e.await(ctx, "partition "+fmt.Sprint(partition), func() error { // a new cluster is still moving shard leadership
 			_, err := tool("produce", "orders", "paid", "--partition", fmt.Sprint(partition))
 			return err
 		})
@@ -54,16 +54,16 @@ func kafkaService(ctx context.Context, e *engine, file, binary, address string) 
 	}
 	read, err := tool("tail", "orders", "--follow=false")
 	if err == nil && strings.Count(read, "paid") != 6 {
-		err = fmt.Errorf("6 records were written, and this was read:\n%s", read)
+		err = fmt.Errorf("wrote 6 records, but read:\n%s", read)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = tool("delay", "list") // which only RocketMQ's protocol knows
+	_, err = tool("delay", "list") // requires the RocketMQ protocol
 	return err
 }
 
-// allHealthy starts what a file describes and waits for the image's own check in every container.
+// allHealthy starts a compose file and waits until every container passes the image's health check.
 func allHealthy(ctx context.Context, e *engine, file string) error {
 	if _, err := composeWith(ctx, e, file, "up", "-d"); err != nil {
 		return err

@@ -22,17 +22,17 @@ const (
 	timeout     = 30 * time.Minute
 )
 
-// Addresses as docker/compose.yaml promises them.
+// The addresses that docker/compose.yaml exposes.
 var (
 	outside = []string{"-kafka", "127.0.0.1:9092", "-rocketmq", "127.0.0.1:9876", "-suffix", "-outside"}
 	inside  = []string{"-kafka", "duolog:19092", "-rocketmq", "duolog:19876", "-suffix", "-inside"}
 )
 
-// Run runs all of it.
+// Run runs all Docker checks.
 func Run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("docker", flag.ExitOnError)
-	optional := f.Bool("optional", false, "succeed, and say so, where no Docker engine can run containers")
-	_ = f.Parse(args) // ends the program if it fails
+	optional := f.Bool("optional", false, "succeed with a notice if no Docker engine can run containers")
+	_ = f.Parse(args) // exits on error
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := run(ctx)
@@ -46,7 +46,7 @@ func Run(ctx context.Context, args []string) error {
 	return err
 }
 
-// oneLine is an error in one line, and of a long one its beginning and its end: between them may stand a whole log.
+// oneLine formats an error on one line. It elides the middle of a long error, which may contain a whole log.
 func oneLine(err error) string {
 	const begin, end = 100, 300
 	text := strings.Join(strings.Fields(err.Error()), " ")
@@ -56,10 +56,10 @@ func oneLine(err error) string {
 	return strings.ToValidUTF8(text[:begin]+" … "+text[len(text)-end:], "")
 }
 
-// errNoEngine says that the machine runs no containers, whatever is in them.
+// errNoEngine means that this machine cannot run any container.
 var errNoEngine = errors.New("no Docker engine can run containers here")
 
-// prepare starts an engine that is known to run containers.
+// prepare starts an engine and verifies that it can run containers.
 func prepare(ctx context.Context) (*engine, error) {
 	if err := install(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoEngine, err)
@@ -88,23 +88,23 @@ func run(ctx context.Context) error {
 		do   func(ctx context.Context, e *engine) error
 	}{
 		{"make image", makeImage},
-		{"make image for the other processor", makeOther},
+		{"make image for the other architecture", makeOther},
 		{"compose up, until healthy", composeUp},
 		{"clients on this machine", fromOutside},
 		{"clients in a container", fromInside},
-		{"kill the node; it comes back with everything", killNode},
-		{"compose stop ends it cleanly", stopNode},
-		{"the secured node lets in users with rules", securedNode},
+		{"restart after a kill loses no data", killNode},
+		{"compose stop shuts down cleanly", stopNode},
+		{"the secured node enforces ACLs", securedNode},
 		{"three nodes, until healthy", clusterUp},
 		{"clients of the cluster on this machine", clusterClients("-three")},
-		{"kill a container; the others go on", clusterKill},
-		{"clients of the cluster without it", clusterClients("-two")},
-		{"the cluster ends", clusterDown},
+		{"the cluster survives a killed container", clusterKill},
+		{"clients of the remaining nodes", clusterClients("-two")},
+		{"cluster shutdown", clusterDown},
 		{"services made for Apache Kafka's image", kafkasServices},
 	} {
 		began := time.Now()
 		if err := step.do(ctx, e); err != nil {
-			logs, _ := e.run(ctx, "docker", "logs", "--tail", "30", node(ctx, e)) // more to the error, where there is something
+			logs, _ := e.run(ctx, "docker", "logs", "--tail", "30", node(ctx, e)) // best effort, for the error message
 			return fmt.Errorf("%s: %w\nthe node's log:\n%s", step.what, err, logs)
 		}
 		fmt.Printf("%-48s %6d ms\n", step.what, time.Since(began).Milliseconds())
@@ -123,7 +123,7 @@ func makeImage(ctx context.Context, e *engine) error {
 	return err
 }
 
-// makeOther makes the image for processors that this machine has not; nothing in it can be run here.
+// makeOther builds the image for the other CPU architecture, which cannot run on this machine.
 func makeOther(ctx context.Context, e *engine) error {
 	other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
 	const name = "duolog:other"
@@ -147,7 +147,7 @@ func composeWith(ctx context.Context, e *engine, file string, args ...string) (s
 
 // node is the id of the node's container, empty if there is none.
 func node(ctx context.Context, e *engine) string {
-	id, _ := compose(ctx, e, "ps", "-q", "duolog") // no container, no id
+	id, _ := compose(ctx, e, "ps", "-q", "duolog") // empty if there is no container
 	return id
 }
 
@@ -158,7 +158,7 @@ func composeUp(ctx context.Context, e *engine) error {
 	return healthy(ctx, e)
 }
 
-// healthy waits for the image's own check.
+// healthy waits for the image's health check.
 func healthy(ctx context.Context, e *engine) error {
 	id := node(ctx, e)
 	return e.await(ctx, "the node", func() error {
@@ -175,7 +175,7 @@ func fromOutside(ctx context.Context, e *engine) error {
 	return err
 }
 
-// fromInside puts the same program into an image of its own.
+// fromInside runs the same client program from its own image.
 func fromInside(ctx context.Context, e *engine) error {
 	dir := filepath.Join(e.dir, "client")
 	if err := os.MkdirAll(filepath.Join(dir, "tmp"), 0o755); err != nil {
@@ -196,7 +196,7 @@ func fromInside(ctx context.Context, e *engine) error {
 	return err
 }
 
-// killNode kills the node's process. The engine starts it again, as the compose file asks.
+// killNode kills the node's process. The engine restarts it, as the compose file specifies.
 func killNode(ctx context.Context, e *engine) error {
 	before, err := topics(ctx, e)
 	if err != nil {
@@ -210,10 +210,10 @@ func killNode(ctx context.Context, e *engine) error {
 	if out, err := command(ctx, "kill", "-9", pid).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
-	err = e.await(ctx, "the node's second life", func() error {
+	err = e.await(ctx, "the restarted node", func() error {
 		restarts, err := e.run(ctx, "docker", "inspect", "-f", "{{.RestartCount}}", id)
 		if err == nil && restarts == "0" {
-			err = fmt.Errorf("the container was not started again")
+			err = fmt.Errorf("the container was not restarted")
 		}
 		return err
 	})
@@ -230,7 +230,7 @@ func killNode(ctx context.Context, e *engine) error {
 	return err
 }
 
-// topics is what the node's own command says of its topics: their partitions' offsets, in one line.
+// topics returns the partition offsets of all topics on one line, as reported by the duolog command.
 func topics(ctx context.Context, e *engine) (string, error) {
 	var all []string
 	for _, topic := range []string{"orders-outside", "orders-inside", "payments-outside", "payments-inside"} {
@@ -257,7 +257,7 @@ func stopNode(ctx context.Context, e *engine) error {
 	}
 	code, err := e.run(ctx, "docker", "inspect", "-f", "{{.State.ExitCode}}", id)
 	if err == nil && code != "0" {
-		err = fmt.Errorf("the node ended with exit status %s", code)
+		err = fmt.Errorf("the node exited with status %s", code)
 	}
 	if err != nil {
 		return err

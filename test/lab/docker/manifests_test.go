@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// object is a piece of YAML, as JSON has it.
+// object is a YAML mapping in its JSON representation.
 type object = map[string]any
 
 // documents reads the YAML documents of a file.
@@ -43,7 +43,7 @@ func documents(t *testing.T, source []byte) []object {
 	}
 }
 
-// at follows a path of keys and indexes; nil if it ends before.
+// at follows a path of keys and indexes. It returns nil if the path does not exist.
 func at(value any, path ...any) any {
 	for _, step := range path {
 		switch s := step.(type) {
@@ -77,7 +77,7 @@ func kubernetes(t *testing.T) *jsonschema.Resolved {
 	return resolved
 }
 
-// manifests are those for Kubernetes, with the number of their objects. The nodes are the last one.
+// manifests maps each Kubernetes manifest to its object count. The last object defines the nodes.
 var manifests = map[string]int{"duolog.yaml": 4, "duolog.secured.yaml": 5}
 
 func manifest(t *testing.T, name string) []byte {
@@ -87,7 +87,7 @@ func manifest(t *testing.T, name string) []byte {
 	return text
 }
 
-// TestKubernetesManifest holds the manifests against Kubernetes' own description of its objects, and shows that this finds
+// TestKubernetesManifest validates the manifests against the Kubernetes schema, and checks that validation detects
 // mistakes.
 func TestKubernetesManifest(t *testing.T) {
 	schema, text := kubernetes(t), manifest(t, "duolog.yaml")
@@ -119,7 +119,7 @@ func TestKubernetesManifest(t *testing.T) {
 	}
 }
 
-// options are what a node makes of its environment.
+// options returns the options that a node derives from its environment.
 func options(t *testing.T, environment map[string]string) broker.Options {
 	t.Helper()
 	var given []broker.GivenSetting
@@ -136,7 +136,7 @@ func options(t *testing.T, environment map[string]string) broker.Options {
 	return o
 }
 
-// checkVoter looks whether a node tells the others the address at which they look for it.
+// checkVoter checks that a node advertises the address at which the other nodes expect it.
 func checkVoter(t *testing.T, o *broker.Options, told func(host string) string) {
 	t.Helper()
 	own := slices.IndexFunc(o.Voters, func(v broker.Voter) bool { return v.NodeID == o.NodeID })
@@ -150,7 +150,7 @@ func checkVoter(t *testing.T, o *broker.Options, told func(host string) string) 
 	}
 }
 
-// TestKubernetesNodes starts as many nodes as there are pods, as far as their settings go.
+// TestKubernetesNodes checks the settings of the node in each pod.
 func TestKubernetesNodes(t *testing.T) {
 	for name := range manifests {
 		t.Run(name, func(t *testing.T) { checkPods(t, documents(t, manifest(t, name))) })
@@ -184,7 +184,7 @@ func checkPods(t *testing.T, all []object) {
 		}
 		checkVoter(t, &o, func(host string) string { return strings.TrimSuffix(host, ".shop.svc") })
 		for _, l := range o.Listeners {
-			if l.Host == "127.0.0.1" { // nobody outside of the pod reaches it
+			if l.Host == "127.0.0.1" { // unreachable from outside the pod
 				continue
 			}
 			for _, where := range [][]any{list(container, "ports"), list(all[0], "spec", "ports")} {
@@ -198,8 +198,8 @@ func checkPods(t *testing.T, all []object) {
 	}
 }
 
-// TestComposeCluster looks whether the nodes of the compose file find each other, and whether what clients on the machine are
-// told is published.
+// TestComposeCluster checks that the nodes of the compose file can reach each other and that the ports advertised to
+// host clients are published.
 func TestComposeCluster(t *testing.T) {
 	text, err := os.ReadFile("../../../docker/compose.cluster.yaml")
 	must.OK(t, err)
@@ -214,7 +214,7 @@ func TestComposeCluster(t *testing.T) {
 			t.Errorf("%s is node %d of %d", name, o.NodeID, len(o.Voters))
 		}
 		checkVoter(t, &o, func(host string) string { return host })
-		published := map[int]int{} // by the port on the machine
+		published := map[int]int{} // by host port
 		for _, ports := range list(service, "ports") {
 			publish(t, published, ports.(string))
 		}
@@ -235,7 +235,8 @@ func TestComposeCluster(t *testing.T) {
 	}
 }
 
-// TestSecuredManifests: at what others reach, clients have to log in, and nobody may do anything without a rule.
+// TestSecuredManifests checks that externally reachable listeners require authentication and that access without an ACL
+// is denied.
 func TestSecuredManifests(t *testing.T) {
 	compose, err := os.ReadFile("../../../docker/compose.secured.yaml")
 	must.OK(t, err)
@@ -279,7 +280,7 @@ func TestSecuredManifests(t *testing.T) {
 	}
 }
 
-// publish reads 127.0.0.1:FIRST-LAST:FIRST-LAST.
+// publish parses 127.0.0.1:FIRST-LAST:FIRST-LAST.
 func publish(t *testing.T, published map[int]int, ports string) {
 	t.Helper()
 	parts := strings.Split(ports, ":")

@@ -20,7 +20,8 @@ import (
 
 const securedFile = "docker/compose.secured.yaml"
 
-// securedNode starts a copy of the secured file, beside a key of its own, and runs the commands that its head names.
+// securedNode starts a copy of the secured compose file with a generated key, and runs the commands in the file's
+// header.
 func securedNode(ctx context.Context, e *engine) error {
 	text, err := os.ReadFile(securedFile)
 	file, key := filepath.Join(e.dir, filepath.Base(securedFile)), filepath.Join(e.dir, "passwords.key")
@@ -48,7 +49,7 @@ func securedNode(ctx context.Context, e *engine) error {
 			return fmt.Errorf("%w in %q", err, out)
 		}
 		if err := writeByKafka(ctx, made.User, made.Password); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-			return fmt.Errorf("a user without a rule is not refused: %w", err)
+			return fmt.Errorf("a user without an ACL was not denied: %w", err)
 		}
 	}
 	for _, write := range []func(ctx context.Context, user, password string) error{writeByKafka, writeByRocketMQ} {
@@ -56,7 +57,7 @@ func securedNode(ctx context.Context, e *engine) error {
 			return err
 		}
 		if write(ctx, made.User, "guessed") == nil || write(ctx, "", "") == nil {
-			return errors.New("a client without the password has written")
+			return errors.New("a client produced without the correct password")
 		}
 	}
 	_, err = composeWith(ctx, e, file, "down", "-v")

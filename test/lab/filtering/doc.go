@@ -1,3 +1,4 @@
-// Package filtering measures what filters cost a broker: the CPU time of its process for each message that a consumer's pulls pass over. Apache
-// RocketMQ and a node of ours get the same messages and the same pulls, in turns. docs/filtering.md has the figures.
+// Package filtering measures the cost of filters: the broker's CPU time per message that a consumer's pulls scan.
+// Apache RocketMQ and duolog receive the same messages and pulls in alternating runs. The results are in
+// docs/benchmark-details.md.
 package filtering

@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-// A subscription wants one message out of so many.
+// A subscription matches one in oneOf messages.
 type subscription struct {
 	name, kind, expression string
 	oneOf                  int
@@ -22,7 +22,7 @@ type subscription struct {
 
 var subscriptions = []subscription{
 	{"no filter", "TAG", "*", 1},
-	{"a tag, 1 % match", "TAG", "tag-99", 100},
+	{"tag, 1 % match", "TAG", "tag-99", 100},
 	{"SQL92, 1 % match", "SQL92", "region IN ('eu', 'us') AND customer IS NOT NULL AND euros >= 99", 100},
 	{"SQL92, all match", "SQL92", "region IN ('eu', 'us') AND customer IS NOT NULL AND euros >= 0", 1},
 }
@@ -32,9 +32,9 @@ func Run(ctx context.Context, args []string) (err error) {
 	f := flag.NewFlagSet("filtering", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
 	cache := f.String("cache", ".cache/conformance", "where Apache RocketMQ is installed")
-	rounds := f.Int("rounds", 5, "rounds that count")
-	warm := f.Int("warm", 8, "rounds before them, in which the JVM compiles")
-	_ = f.Parse(args) // ends the program if it fails
+	rounds := f.Int("rounds", 5, "number of measured rounds")
+	warm := f.Int("warm", 8, "number of JVM warm-up rounds")
+	_ = f.Parse(args) // exits on error
 	if *rounds < 1 || *warm < 0 {
 		return errors.New("-rounds must be positive, and -warm not negative")
 	}
@@ -87,7 +87,7 @@ func compare(ctx context.Context, servers []*server, warm, rounds int) error {
 		}
 		fmt.Println()
 	}
-	fmt.Printf("\nµs of the broker's CPU for each stored message: median (least to most)\n\n| Subscription | %s | %s |\n|---|---|---|\n", servers[0].name, servers[1].name)
+	fmt.Printf("\nBroker CPU time per stored message in µs: median (min to max)\n\n| Subscription | %s | %s |\n|---|---|---|\n", servers[0].name, servers[1].name)
 	for _, sub := range subscriptions {
 		fmt.Printf("| %s |", sub.name)
 		for _, s := range servers {

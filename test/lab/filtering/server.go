@@ -22,17 +22,17 @@ const (
 	queues    = 4
 	perQueue  = 25_000
 	bodyBytes = 1000
-	// leastCPU is how much a measurement takes at least; the system counts in steps of 10 ms.
+	// minCPU is the minimum CPU time of a measurement, because the system counts in steps of 10 ms.
 	leastCPU = 500 * time.Millisecond
 )
 
-// A server is a broker that is measured.
+// A server is a broker under test.
 type server struct {
 	name, address string
 	pid           int
 }
 
-// A connection asks a broker, and takes answers of any code.
+// A connection sends requests to a broker and accepts responses with any code.
 type connection struct {
 	net.Conn
 	in *bufio.Reader
@@ -47,7 +47,7 @@ func (c connection) ask(r *remoting.Command, accepted ...remoting.ResponseCode) 
 		return nil, err
 	}
 	answer, err := client.ReadCommand(c.in)
-	for err == nil && !answer.IsResponse() { // the group has changed
+	for err == nil && !answer.IsResponse() { // skip group change notifications
 		answer, err = client.ReadCommand(c.in)
 	}
 	if err == nil && !slices.Contains(accepted, remoting.ResponseCode(answer.Code)) {
@@ -56,7 +56,7 @@ func (c connection) ask(r *remoting.Command, accepted ...remoting.ResponseCode) 
 	return answer, err
 }
 
-// eachQueue works on all queues at once, each with a connection of its own.
+// eachQueue processes all queues concurrently, each on its own connection.
 func (s *server) eachQueue(ctx context.Context, work func(c connection, queue int64) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for queue := range int64(queues) {
@@ -65,14 +65,14 @@ func (s *server) eachQueue(ctx context.Context, work func(c connection, queue in
 			if err != nil {
 				return err
 			}
-			context.AfterFunc(ctx, func() { _ = conn.Close() }) // ctx ends when Wait returns
+			context.AfterFunc(ctx, func() { _ = conn.Close() }) // ctx is canceled when Wait returns
 			return work(connection{conn, bufio.NewReader(conn)}, queue)
 		})
 	}
 	return g.Wait()
 }
 
-// fill sends the messages one by one. The first one makes the topic.
+// fill sends the messages one at a time. The first one creates the topic.
 func (s *server) fill(ctx context.Context) error {
 	body := bytes.Repeat([]byte("x"), bodyBytes)
 	return s.eachQueue(ctx, func(c connection, queue int64) error {
@@ -89,7 +89,7 @@ func (s *server) fill(ctx context.Context) error {
 	})
 }
 
-// measure reads the topic, several times if that is cheap, and returns the µs for each stored message.
+// measure reads the topic, repeatedly if a pass is cheap, and returns the CPU time per stored message in µs.
 func (s *server) measure(ctx context.Context, sub subscription) (float64, error) {
 	before, err := node.CPUOf(s.pid)
 	for passes := 1; err == nil; passes++ {
@@ -104,7 +104,8 @@ func (s *server) measure(ctx context.Context, sub subscription) (float64, error)
 	return 0, err
 }
 
-// read pulls a whole queue and counts what comes. It subscribes by a heartbeat, as a push consumer does, so the broker parses the expression once.
+// read pulls a whole queue and counts the messages. It subscribes with a heartbeat, like a push consumer, so the broker
+// parses the expression once.
 func (sub subscription) read(c connection, queue int64) error {
 	group, tags := fmt.Sprintf("%s-%d-%d", sub.kind, sub.oneOf, queue), ""
 	if sub.kind == "TAG" && sub.expression != "*" {
@@ -136,7 +137,7 @@ func (sub subscription) read(c connection, queue int64) error {
 		}
 	}
 	if got != perQueue/sub.oneOf {
-		return fmt.Errorf("queue %d gave %d messages, not %d", queue, got, perQueue/sub.oneOf)
+		return fmt.Errorf("queue %d returned %d messages, want %d", queue, got, perQueue/sub.oneOf)
 	}
 	return nil
 }

@@ -1,8 +1,10 @@
-// Package nullbroker is the least that a benchmark's client takes for a broker. It reads what producers send, counts it and drops it. It answers
-// consumers with the same bytes again and again. It has no disk and checks nothing.
+// Package nullbroker is the minimal broker that a benchmark client accepts. It counts and discards produced data, and
+// returns the same bytes to every fetch. It uses no disk and validates nothing.
 //
-// What a client reaches against it is the limit of that client and that machine: a broker that keeps messages has more to do.
+// A client's rate against it is the limit of that client and machine, because a broker that stores messages does more
+// work.
 //
-// With a Log it is the bare broker: it writes what it is sent to a file, syncs that if it is told to, and gives consumers those very bytes. It still
-// checks nothing, converts nothing and replicates nothing. It stands for the bare loop of a broker's writes and syncs, under the same client.
+// With a Log it is the bare broker: it writes produced data to a file, optionally syncs it, and returns the same bytes
+// to consumers. It still does no validation, conversion or replication. It represents the cost of a broker's writes and
+// syncs alone, under the same client.
 package nullbroker

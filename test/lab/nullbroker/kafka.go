@@ -18,22 +18,22 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// kafkaFront answers Kafka's clients.
+// kafkaFront serves Kafka clients.
 type kafkaFront struct {
 	mu        sync.Mutex // held while a request is handled
 	topics    map[string]*topic
 	producers int64
-	log       *Log // nil: nothing is kept
+	log       *Log // nil if nothing is stored
 }
 
-// A topic knows how many records each partition was sent.
+// A topic counts the records produced to each partition.
 type topic struct {
 	sent  []int64
-	kept  []queue       // by the bare broker
-	batch message.Batch // the largest that came, which all fetches get; it is replaced, never changed
+	kept  []queue       // used by the bare broker
+	batch message.Batch // the largest batch received, returned to all fetches; replaced but never modified
 }
 
-// end is a partition's, in whole batches.
+// end returns a partition's end offset, rounded to whole batches.
 func (t *topic) end(partition int32) int64 {
 	if !t.has(partition) {
 		return 0
@@ -47,7 +47,7 @@ func (t *topic) end(partition int32) int64 {
 
 func (t *topic) has(partition int32) bool { return t != nil && uint(partition) < uint(len(t.sent)) }
 
-// fetchVersion is the last without sessions.
+// fetchVersion is the last Fetch version without sessions.
 const fetchVersion = 6
 
 func newKafka(log *Log) (*kafka.Server, error) {
@@ -121,7 +121,7 @@ func (k *kafkaFront) createTopics(r *kafka.Request) kafka.Response {
 	return answer
 }
 
-// latest is the time by which ListOffsets asks for a partition's end.
+// latest is the ListOffsets timestamp that requests a partition's end offset.
 const latest = -1
 
 func (k *kafkaFront) listOffsets(r *kafka.Request) kafka.Response {
@@ -167,11 +167,11 @@ func (k *kafkaFront) produce(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return answer, last.wait(ctx) })
 }
 
-// fetch answers at once. The bare broker waits until it has something to say.
+// fetch responds immediately. The bare broker waits until data is available.
 func (k *kafkaFront) fetch(r *kafka.Request) kafka.Reply {
 	asked := r.Body.(*kmsg.FetchRequest)
 	if k.log == nil {
-		answer, _, _ := k.read(asked) // only a log fails
+		answer, _, _ := k.read(asked) // fails only with a log
 		return kafka.Now(answer)
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -194,10 +194,10 @@ func (k *kafkaFront) fetch(r *kafka.Request) kafka.Reply {
 	})
 }
 
-// read writes the answer to a fetch by hand, because kmsg would copy the batches. It counts their bytes.
+// read encodes a fetch response manually, because kmsg would copy the batches. It also returns their total size.
 func (k *kafkaFront) read(r *kmsg.FetchRequest) (answer fetched, bytes int, err error) {
 	be := binary.BigEndian
-	answer = fetched{be.AppendUint32(make([]byte, 4), uint32(len(r.Topics)))} // behind the throttle time
+	answer = fetched{be.AppendUint32(make([]byte, 4), uint32(len(r.Topics)))} // after the throttle time
 	for _, asked := range r.Topics {
 		t := k.topics[asked.Topic]
 		head := append(be.AppendUint16(nil, uint16(len(asked.Topic))), asked.Topic...)
@@ -222,10 +222,10 @@ func (k *kafkaFront) read(r *kmsg.FetchRequest) (answer fetched, bytes int, err 
 	return answer, bytes, nil
 }
 
-// offsetBytes of a batch are its base offset, which its checksum leaves out.
+// offsetBytes is the size of a batch's base offset, which the checksum does not cover.
 const offsetBytes = 8
 
-// repeat gives a fetch the topic's one batch as often as it fits.
+// repeat returns as many copies of the topic's batch as fit in the fetch.
 func (t *topic) repeat(p *kmsg.FetchRequestTopicPartition) (pieces [][]byte) {
 	end, size := t.end(p.Partition), 0
 	for at := p.FetchOffset; at < end && (size == 0 || size+len(t.batch) <= int(p.PartitionMaxBytes)); at += int64(t.batch.Count()) {
@@ -234,7 +234,7 @@ func (t *topic) repeat(p *kmsg.FetchRequestTopicPartition) (pieces [][]byte) {
 	return pieces
 }
 
-// fetched is the answer to a fetch, as a kafka.Gatherer.
+// fetchResponse is a fetch response that implements kafka.Gatherer.
 type fetched net.Buffers
 
 func (fetched) Key() int16                       { return int16(kmsg.Fetch) }

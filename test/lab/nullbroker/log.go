@@ -14,8 +14,9 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// Log is the bare broker's one file. What comes while a round is written goes into the next round. The file is a ring that was written once before
-// and stays mapped: a write needs no new page, a sync no journal, and a read no system call. Nothing is checked, and nothing could be recovered.
+// Log is the bare broker's single file. Data that arrives during a write round joins the next round. The file is a
+// prewritten, memory-mapped ring, so a write needs no new page, a sync no journal commit, and a read no system call.
+// There is no validation or recovery.
 type Log struct {
 	file   vfs.File
 	mapped []byte
@@ -23,13 +24,13 @@ type Log struct {
 	work   notify.Signal
 	grown  notify.Broadcast
 
-	mu     sync.Mutex // guards what follows, and all queues
+	mu     sync.Mutex // guards the fields below and all queues
 	next   *round
-	end    int64 // of what was appended; a position lies in the file at its remainder
-	stored int64 // of what was written, and synced if it is to be
+	end    int64 // appended position; the file offset is the position modulo the file size
+	stored int64 // position written, and synced if enabled
 }
 
-// A round is what one write and one sync serve.
+// A round is the data covered by one write and one sync.
 type round struct {
 	log    *Log
 	pieces []piece
@@ -40,21 +41,22 @@ type round struct {
 type piece struct {
 	at     int64
 	bytes  []byte
-	memory *memory.Block // where they lie
+	memory *memory.Block // owns bytes
 }
 
-// A queue knows where its batches or messages are.
+// A queue holds the positions of its batches or messages.
 type queue []entry
 
 type entry struct {
 	at, size int64
-	end      int64 // the offset behind it
+	end      int64 // the next offset after this entry
 }
 
-// fillStep is what the file is filled by. The kernel would cache larger writes in larger pages, which small syncs then pay for.
+// fillStep is the write size for prefilling the file. The kernel caches larger writes in larger pages, which makes
+// small syncs more expensive.
 const fillStep = 64 << 10
 
-// NewLog makes a file of a size. With syncs, nothing is answered or read before it is synced.
+// NewLog creates a file of the given size. If syncs is set, data is synced before it is acknowledged or read.
 func NewLog(name string, size int64, syncs bool) (_ *Log, err error) {
 	l := &Log{syncs: syncs, work: notify.NewSignal()}
 	if l.file, err = (vfs.Disk{}).Create(name); err != nil {
@@ -78,11 +80,11 @@ func mapFile(name string, size int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // the mapping stays
+	defer func() { _ = f.Close() }() // the mapping stays valid
 	return syscall.Mmap(int(f.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_SHARED)
 }
 
-// append adds bytes to a queue, which then ends at an offset. It holds their memory until they are written.
+// append adds bytes to a queue and sets its end offset. It retains their memory until they are written.
 func (l *Log) append(q *queue, end int64, bytes []byte, memory *memory.Block) *round {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,7 +103,7 @@ func (l *Log) append(q *queue, end int64, bytes []byte, memory *memory.Block) *r
 	return l.next
 }
 
-// Then makes a round a remoting.Event.
+// Then implements remoting.Event.
 func (r *round) Then(f func(quick bool)) {
 	r.log.mu.Lock()
 	over := r.pieces == nil
@@ -123,7 +125,7 @@ func (r *round) wait(ctx context.Context) error {
 	}
 }
 
-// run writes round after round until ctx ends.
+// run writes rounds until ctx is canceled.
 func (l *Log) run(ctx context.Context) error {
 	for {
 		select {
@@ -149,7 +151,7 @@ func (l *Log) run(ctx context.Context) error {
 	}
 }
 
-// write takes one call for the pieces, and one more where the ring begins again.
+// write writes the pieces with one system call, or two if the ring wraps around.
 func (l *Log) write(pieces []piece) error {
 	ring, buffers := int64(len(l.mapped)), make([][]byte, 0, len(pieces))
 	from := pieces[0].at
@@ -171,9 +173,10 @@ func (l *Log) write(pieces []piece) error {
 	return l.file.SyncData()
 }
 
-var errOverwritten = errors.New("the bare broker's file is too small: what is to be read was overwritten")
+var errOverwritten = errors.New("the bare broker's file is too small: requested data was overwritten")
 
-// read returns what is stored of a queue from an offset on, up to so many entries and bytes. It returns one entry in any case, if there is one.
+// read returns a queue's stored entries from an offset, up to the entry and byte limits. It returns at least one entry
+// if any exists.
 func (l *Log) read(q *queue, from int64, most int, bytes int64) ([][]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

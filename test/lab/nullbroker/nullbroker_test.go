@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// serving returns a load of each protocol against a broker that runs until the test ends.
+// startBroker runs a broker until the test ends and returns a workload for each protocol.
 func serving(t *testing.T, log *Log) []workload.Options {
 	b, err := Listen("127.0.0.1:0", "127.0.0.1:0", "", log)
 	must.OK(t, err)
@@ -29,7 +29,8 @@ func serving(t *testing.T, log *Log) []workload.Options {
 
 const records, size, batch = 3000, 1000, 20
 
-// A limit is worth nothing if the client gets less to do: it has to read as many whole records as it wrote, with their checksums.
+// The measured limit is valid only if the client does its full work: it must read as many complete, checksummed records
+// as it wrote.
 func TestClientsReadAsMuchAsTheyWrote(t *testing.T) {
 	for _, o := range serving(t, nil) {
 		wrote, err := workload.Produce(t.Context(), o, nil)
@@ -42,10 +43,10 @@ func TestClientsReadAsMuchAsTheyWrote(t *testing.T) {
 	}
 }
 
-// The bare broker passes on the very records that it got, which a load from end to end knows by their stamps, also where its ring begins again.
-// What it has overwritten it does not give out.
+// The bare broker returns exactly the records that it received, also across ring wraparound; the end-to-end load
+// identifies them by their timestamps. It never returns overwritten data.
 func TestTheBareBrokerKeepsRecords(t *testing.T) {
-	const ring = 4 << 20 // holds one load, and not two
+	const ring = 4 << 20 // holds one load but not two
 	log, err := NewLog(filepath.Join(t.TempDir(), "log"), ring, true)
 	must.OK(t, err)
 	for _, o := range serving(t, log) {

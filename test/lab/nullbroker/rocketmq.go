@@ -10,12 +10,13 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// rocketFront answers RocketMQ's clients. Every topic exists, and a group's member is the client that has sent a heartbeat last.
+// rocketFront serves RocketMQ clients. Every topic exists, and a group's only member is the client that sent the last
+// heartbeat.
 type rocketFront struct {
 	mu     sync.Mutex // held while a request is handled
 	topics map[string]*rocketTopic
 	member string
-	log    *Log // nil: nothing is kept
+	log    *Log // nil if nothing is stored
 }
 
 const (
@@ -25,8 +26,8 @@ const (
 
 type rocketTopic struct {
 	sent    [queues]int64
-	kept    [queues]queue // by the bare broker
-	message []byte        // the first that came, which all pulls of the null broker get
+	kept    [queues]queue // used by the bare broker
+	message []byte        // the first message received, returned to all pulls by the null broker
 }
 
 func newRocketMQ(log *Log) *rocketFront {
@@ -40,10 +41,10 @@ func (f *rocketFront) topic(name string) *rocketTopic {
 	return f.topics[name]
 }
 
-// Closed has nothing to forget.
+// Closed does nothing: there is no per-connection state.
 func (*rocketFront) Closed(*remoting.Conn) {}
 
-// Handle answers with success to what it does not know.
+// Handle responds with success to unknown requests.
 func (f *rocketFront) Handle(r *remoting.Request) remoting.Answer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,10 +82,10 @@ func (f *rocketFront) Handle(r *remoting.Request) remoting.Answer {
 	return remoting.Reply(answer)
 }
 
-// maxBatch is more messages than any benchmark sends at a time.
+// maxBatch exceeds the batch size of any benchmark.
 const maxBatch = 1 << 16
 
-// send returns the round that the answer has to wait for, if the messages are kept.
+// send returns the round that the response must wait for, if messages are stored.
 func (f *rocketFront) send(r *remoting.Request, answer *remoting.Command) (last *round, err error) {
 	h, err := remoting.DecodeSend(r.Command)
 	items := []remoting.BatchItem{{Body: r.Body, Properties: h.Properties}}
@@ -116,7 +117,7 @@ func (f *rocketFront) send(r *remoting.Request, answer *remoting.Command) (last 
 	return last, nil
 }
 
-// pull holds a pull that finds nothing. Only the bare broker ever answers such a one.
+// pull suspends a pull that finds no messages. Only the bare broker ever completes it.
 func (f *rocketFront) pull(h *remoting.PullHeader, answer *remoting.Command) remoting.Answer {
 	if f.read(h, answer) {
 		return remoting.Reply(answer)
@@ -140,7 +141,7 @@ func (f *rocketFront) pull(h *remoting.PullHeader, answer *remoting.Command) rem
 	})
 }
 
-// read completes the answer to a pull, unless there is nothing to say.
+// read fills in the response to a pull, and reports false if there are no messages.
 func (f *rocketFront) read(h *remoting.PullHeader, answer *remoting.Command) bool {
 	t, q := f.topic(h.Topic), uint32(h.QueueID)%queues
 	count := max(min(int64(h.MaxMessages), t.sent[q]-h.Offset), 0)
@@ -173,10 +174,10 @@ func joined(messages [][]byte, block *memory.Block) []byte {
 	return body
 }
 
-// Where an encoded message has its queue and its offset there.
+// Positions of the queue id and queue offset in an encoded message.
 const queueAt, offsetAt = 12, 20
 
-// repeat gives a pull the topic's one message so many times.
+// repeat returns count copies of the topic's message.
 func (t *rocketTopic) repeat(h *remoting.PullHeader, count int64, block *memory.Block) []byte {
 	body := block.Allocate(int(count) * len(t.message))
 	for i := range count {

@@ -16,15 +16,15 @@ import (
 // Command is the name of the lab's command that runs Run.
 const Command = "null-broker"
 
-// Run serves until ctx ends.
+// Run serves until ctx is canceled.
 func Run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet(Command, flag.ExitOnError)
-	kafka := f.String("kafka", "127.0.0.1:9092", "address for Kafka's clients")
-	rocketMQ := f.String("rocketmq", "127.0.0.1:9876", "address for RocketMQ's clients, as name server and as broker")
-	pem := f.String("pem", "", "file with a certificate and its key: Kafka's clients speak TLS")
-	file := f.String("log", "", "file to make and to keep the messages in, as the bare broker")
-	syncs := f.Bool("sync", false, "sync that file before every answer")
-	_ = f.Parse(args) // ends the program if it fails
+	kafka := f.String("kafka", "127.0.0.1:9092", "Kafka listener address")
+	rocketMQ := f.String("rocketmq", "127.0.0.1:9876", "RocketMQ listener address, for both name server and broker")
+	pem := f.String("pem", "", "PEM file with a certificate and key; enables TLS for Kafka clients")
+	file := f.String("log", "", "file to create for storing messages; enables the bare broker")
+	syncs := f.Bool("sync", false, "sync the file before every response")
+	_ = f.Parse(args) // exits on error
 	var log *Log
 	if *file != "" {
 		var err error
@@ -39,19 +39,19 @@ func Run(ctx context.Context, args []string) error {
 	return b.Serve(ctx)
 }
 
-// logBytes is more than any load reads.
+// logBytes exceeds the amount that any load reads.
 const logBytes = 1280 << 20
 
-// Broker is a null broker that listens.
+// Broker is a listening null broker.
 type Broker struct {
 	Kafka, RocketMQ *wire.Listener
 	log             *Log
 }
 
-// pacedBytes keeps the requests of many producers in the processors' caches, as a node does.
+// pacedBytes limits buffered requests so that they stay in the CPU caches, as in a duolog node.
 const pacedBytes = 24 << 20
 
-// Listen binds both addresses. With a PEM file, Kafka's clients speak TLS. With a log, messages are kept.
+// Listen binds both addresses. A PEM file enables TLS for Kafka clients, and a log enables message storage.
 func Listen(kafka, rocketMQ, pem string, log *Log) (*Broker, error) {
 	quiet := slog.New(slog.DiscardHandler)
 	o := wire.Options{Name: "KAFKA", PacedBytes: pacedBytes, Logger: quiet}
@@ -75,7 +75,7 @@ func Listen(kafka, rocketMQ, pem string, log *Log) (*Broker, error) {
 	return &Broker{k, r, log}, nil
 }
 
-// Serve answers clients until ctx ends.
+// Serve serves clients until ctx is canceled.
 func (b *Broker) Serve(ctx context.Context) error {
 	kafka, err := newKafka(b.log)
 	if err != nil {
@@ -93,7 +93,7 @@ func (b *Broker) Serve(ctx context.Context) error {
 		g.Go(func() error { return l.Serve(serve) })
 		g.Go(func() error {
 			<-ctx.Done()
-			_ = l.Close(ctx) // it says that it has cut connections, as it shall
+			_ = l.Close(ctx) // it reports the closed connections, which is expected
 			return nil
 		})
 	}

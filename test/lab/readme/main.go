@@ -1,10 +1,12 @@
-// Package readme does what a newcomer does: it clones what is committed into an empty directory and follows README.md, and then again
-// README.zh-CN.md, word for word. After that it follows the pages below docs/, each with a fresh node.
+// Package readme tests the documentation as a new user would. It clones the committed tree into an empty directory and
+// runs the commands of README.md and then README.zh-CN.md verbatim. It then runs the pages in docs/, each with a fresh
+// node.
 //
-// Blocks that are marked sh are run, line by line; one that is marked "sh server" goes on in a terminal of its own until a block that is
-// marked "sh stopped", which comes after it was stopped with Ctrl-C. Programs in Python, JavaScript, Go and Java are run as they stand. Other
-// blocks are only read. Translations have the code of their originals (internal/manual), so of the pages below docs/ only these are run.
-// The ports are the defaults, so where the system allows it, all of it happens in a network of its own.
+// Blocks marked sh are run line by line. A block marked "sh server" runs in its own terminal and is stopped with Ctrl-C
+// before a block marked "sh stopped". Python, JavaScript, Go and Java programs are run unmodified. Other blocks are
+// ignored. Translations have the same code as their originals (package manual checks this), so only the originals in
+// docs/ are run. The pages use the default ports, so the test runs in a private network namespace where the system
+// allows it.
 package readme
 
 import (
@@ -25,13 +27,13 @@ import (
 
 const timeout = 40 * time.Minute
 
-// Run follows the pages.
+// Run runs the commands in the pages.
 func Run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("readme", flag.ExitOnError)
-	inside := f.Bool("inside", false, "the network is the program's own already")
-	cache := f.String("cache", ".cache/conformance", "where others' clients are installed")
-	only := f.String("only", "", "only pages whose names begin so: README.md, or docs/ba")
-	_ = f.Parse(args) // ends the program if it fails
+	inside := f.Bool("inside", false, "already running in a private network namespace")
+	cache := f.String("cache", ".cache/conformance", "installation directory of third-party clients")
+	only := f.String("only", "", "run only the pages with this name prefix, such as README.md or docs/ba")
+	_ = f.Parse(args) // exits on error
 	home, err := clients.Install(ctx, clients.Clients, *cache, os.Stdout)
 	if err != nil {
 		return err
@@ -78,16 +80,16 @@ func followAll(ctx context.Context, home *clients.Home, only string) (err error)
 	if count == 0 {
 		return errors.New("no page has commands")
 	}
-	fmt.Printf("OK  %d pages can be followed word for word\n", count)
+	fmt.Printf("OK  the commands of %d pages run as written\n", count)
 	return nil
 }
 
-// runnable tells blocks that a newcomer pastes.
+// runnable reports whether a user would paste and run the block.
 func runnable(b manual.Block) bool {
 	return programs[b.Kind] != nil || b.Kind == plain || b.Kind == server || b.Kind == stopped
 }
 
-// The kinds of blocks for a terminal that are run.
+// The kinds of shell blocks that are run.
 const (
 	plain   = "sh"
 	server  = "sh server"

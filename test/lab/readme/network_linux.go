@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// again runs this program once more in a network of its own, where every port is free. It is not done where the system does not
-// allow that.
+// reexec runs this program again in a private network namespace, where every port is free. done is false if the system
+// does not allow that.
 func again(args []string) (code int, done bool) {
 	own, err := os.Executable()
 	if err != nil {
@@ -18,16 +18,16 @@ func again(args []string) (code int, done bool) {
 	}
 	cmd := exec.Command(own, append([]string{"readme", "-inside"}, args...)...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=readonly", "GOPROXY=off") // there is no way out of it
+	cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=readonly", "GOPROXY=off") // the namespace has no external network
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		return 0, false
 	}
-	_ = cmd.Wait() // the exit code tells
+	_ = cmd.Wait() // the exit code is checked below
 	return cmd.ProcessState.ExitCode(), true
 }
 
-// prepareNetwork gives a new network its loopback device.
+// prepareNetwork brings up the loopback device in a new namespace.
 func prepareNetwork(own bool) error {
 	if !own {
 		return nil
@@ -36,7 +36,7 @@ func prepareNetwork(own bool) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = unix.Close(socket) }() // it only asked
+	defer func() { _ = unix.Close(socket) }() // used only for ioctls
 	loopback, err := unix.NewIfreq("lo")
 	if err != nil {
 		return err
@@ -48,8 +48,8 @@ func prepareNetwork(own bool) error {
 	return nil
 }
 
-// aside starts a command as a terminal does: with whatever it starts in turn, as one group.
+// setProcessGroup makes a command and its children run in their own process group, as in a terminal.
 func aside(command *exec.Cmd) { command.SysProcAttr.Setpgid = true }
 
-// interrupt is Ctrl-C, which the whole group gets.
+// interrupt sends SIGINT to the whole process group, like Ctrl-C.
 func interrupt(command *exec.Cmd) error { return syscall.Kill(-command.Process.Pid, syscall.SIGINT) }

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 )
 
-// again runs this program once more in a network of its own; only Linux has such.
+// reexec does nothing: only Linux has network namespaces.
 func again([]string) (code int, done bool) { return 0, false }
 
 func prepareNetwork(bool) error { return nil }

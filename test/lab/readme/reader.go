@@ -14,16 +14,16 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// reader pastes what a page shows.
+// reader runs the code blocks of a page.
 type reader struct {
 	ctx     context.Context
 	clone   string // of the project
-	dir     string // where the reader stands
+	dir     string // working directory
 	clients *clients.Home
-	node    *terminal // nil if none runs
+	node    *terminal // nil if no node is running
 }
 
-// follow does what a page says: README.md in a fresh clone, another page where duolog is installed and a node runs.
+// follow runs a page: README.md in a fresh clone, and any other page with duolog installed and a node running.
 func (r *reader) follow(page manual.Page, fresh bool) (err error) {
 	defer func() { err = errors.Join(err, r.node.stop()) }()
 	if _, err := os.Stat(r.clone); err != nil {
@@ -48,7 +48,7 @@ func (r *reader) follow(page manual.Page, fresh bool) (err error) {
 	return nil
 }
 
-// install puts the binary where the shell finds it, and starts a node in an empty directory.
+// install puts the binary on the PATH and starts a node in an empty directory.
 func (r *reader) install() error {
 	if err := r.line("make build"); err != nil {
 		return err
@@ -99,10 +99,10 @@ func (r *reader) paste(b manual.Block) error {
 	return nil
 }
 
-// line runs one line of a terminal.
+// line runs one shell command line.
 func (r *reader) line(line string) error { return watch(r.command("bash", "-c", line), line) }
 
-// programs say under which name a program is saved, and how it is run.
+// programs returns, for each language, the file name of a program and the command that runs it.
 var programs = map[string]func(r *reader, text string) (name string, command []string){
 	"python": func(r *reader, _ string) (string, []string) {
 		return "orders.py", []string{r.clients.Python, "orders.py"}
@@ -123,7 +123,7 @@ var programs = map[string]func(r *reader, text string) (name string, command []s
 	},
 }
 
-// program saves a program and runs it; one in Go within the clone, whose modules it has.
+// program saves and runs a program. A Go program runs inside the clone, to use its modules.
 func (r *reader) program(b manual.Block) error {
 	stood := r.dir
 	defer func() { r.dir = stood }()
@@ -140,17 +140,17 @@ func (r *reader) program(b manual.Block) error {
 	return errors.Join(err, os.Remove(file))
 }
 
-// watch runs a command, which has to say something, and to end: a JVM goes on after main has failed.
+// watch runs a command, which must print output and exit in time: a JVM can keep running after main has failed.
 func watch(cmd *exec.Cmd, line string) error {
 	began := time.Now()
-	late := time.AfterFunc(patience, func() { _ = cmd.Cancel() }) // the command then says that it was killed
+	late := time.AfterFunc(patience, func() { _ = cmd.Cancel() }) // the command then fails as killed
 	defer late.Stop()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("$ %s\n%s%w", line, out, err)
 	}
 	if len(out) == 0 {
-		return fmt.Errorf("$ %s\nsays nothing", line)
+		return fmt.Errorf("$ %s\nprinted no output", line)
 	}
 	fmt.Printf("%6d ms   $ %s\n", time.Since(began).Milliseconds(), line)
 	return nil

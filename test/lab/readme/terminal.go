@@ -12,14 +12,14 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// terminal is one in which a command goes on.
+// terminal runs a long-lived command.
 type terminal struct {
 	command *exec.Cmd
 	said    *screen
 	ended   chan error
 }
 
-// screen keeps what was printed, and tells when the node says that it is ready.
+// screen collects output and signals when the node reports that it is ready.
 type screen struct {
 	mu    sync.Mutex // guards text
 	text  bytes.Buffer
@@ -43,10 +43,10 @@ func (s *screen) String() string {
 	return s.text.String()
 }
 
-// patience is for a command that compiles before it runs.
+// commandTimeout allows for commands that compile before they run.
 const patience = 10 * time.Minute
 
-// open runs a command until it is stopped, and returns when it is ready.
+// open starts a long-lived command and waits until it is ready.
 func open(command *exec.Cmd) (*terminal, error) {
 	t := &terminal{command: command, said: &screen{ready: make(chan struct{})}, ended: make(chan error, 1)}
 	line := command.Args[len(command.Args)-1]
@@ -62,27 +62,27 @@ func open(command *exec.Cmd) (*terminal, error) {
 		fmt.Printf("            $ %s   (goes on)\n", line)
 		return t, nil
 	case err := <-t.ended:
-		return nil, fmt.Errorf("$ %s\n%sended: %w", line, t.said, err)
+		return nil, fmt.Errorf("$ %s\n%sexited: %w", line, t.said, err)
 	case <-time.After(patience):
 		return nil, errors.Join(fmt.Errorf("$ %s\n%sis not ready", line, t.said), t.command.Process.Kill())
 	}
 }
 
-// stop is Ctrl-C.
+// stop sends Ctrl-C.
 func (t *terminal) stop() error {
 	if t == nil {
 		return nil
 	}
 	if err := interrupt(t.command); err != nil {
-		return nil // it was stopped before
+		return nil // already stopped
 	}
 	select {
 	case err := <-t.ended:
-		if err != nil && err.Error() != "signal: interrupt" { // make waits for the node, and then ends as it was told to
-			return fmt.Errorf("the node ended badly: %w\n%s", err, t.said)
+		if err != nil && err.Error() != "signal: interrupt" { // make waits for the node and then exits with the signal
+			return fmt.Errorf("the node exited with an error: %w\n%s", err, t.said)
 		}
 		return nil
 	case <-time.After(patience):
-		return errors.Join(errors.New("the node does not end"), t.command.Process.Kill())
+		return errors.Join(errors.New("timed out waiting for the node to exit"), t.command.Process.Kill())
 	}
 }

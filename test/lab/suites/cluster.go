@@ -13,18 +13,19 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// cluster is the nodes that a suite judges. Tests may stop one and start it again.
+// cluster holds the nodes under test. Tests can stop and restart a node.
 type cluster struct {
 	mu    sync.Mutex // guards nodes
 	nodes []*node.Node
 
-	logins []string // addresses of the listeners at which users log in
+	logins []string // addresses of the SASL listeners
 }
 
-// loginUser can log in by SCRAM-SHA-256.
+// loginUser authenticates with SCRAM-SHA-256.
 const loginUser, loginPassword = "franz", "pencil"
 
-// startCluster runs count nodes. Clients are told these addresses, if there are any. With logins, each node has a further listener for users.
+// startCluster runs count nodes, which advertise the given addresses, if any. If logins is set, each node also has a
+// SASL listener.
 func startCluster(ctx context.Context, o node.Options, count int, told []string, logins bool) (*cluster, error) {
 	controllers, err := node.FreeAddresses(count)
 	if err != nil {
@@ -55,7 +56,7 @@ func startCluster(ctx context.Context, o node.Options, count int, told []string,
 	return c, nil
 }
 
-// addUser makes loginUser known.
+// addUser creates loginUser.
 func addUser(ctx context.Context, address string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(address))
 	if err != nil {
@@ -67,7 +68,7 @@ func addUser(ctx context.Context, address string) error {
 	return errors.Join(err, altered.Error())
 }
 
-// addresses are where the nodes listen for Kafka clients.
+// addresses returns the nodes' Kafka listener addresses.
 func (c *cluster) addresses() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,7 +79,7 @@ func (c *cluster) addresses() []string {
 	return all
 }
 
-// compose does what `docker compose` does for a service that is one of the nodes, and returns what that prints.
+// compose emulates `docker compose` for a service that is one of the nodes, and returns its output.
 func (c *cluster) compose(ctx context.Context, args []string) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,7 +98,7 @@ func (c *cluster) compose(ctx context.Context, args []string) (string, error) {
 		select {
 		case <-n.Exited():
 		default:
-			return "", nil // it runs
+			return "", nil // already running
 		}
 		again, err := node.Start(ctx, n.Again())
 		if err == nil {
@@ -105,10 +106,10 @@ func (c *cluster) compose(ctx context.Context, args []string) (string, error) {
 		}
 		return "", err
 	}
-	return "", fmt.Errorf("%q is not played here", strings.Join(args, " "))
+	return "", fmt.Errorf("unsupported command %q", strings.Join(args, " "))
 }
 
-// stop ends all nodes at once.
+// stop stops all nodes concurrently.
 func (c *cluster) stop() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,13 +1,13 @@
-// Package suites runs the integration tests that the authors of Kafka clients wrote for themselves against clusters of ours: those of
-// franz-go and sarama, of the versions that test/go.mod names, and librdkafka's, of the version that package clients builds.
+// Package suites runs the integration tests of Kafka client libraries against duolog clusters: franz-go and sarama at
+// the versions in test/go.mod, and librdkafka at the version that package clients builds.
 //
 //	go run ./test/lab suites -binary bin/duolog                          # all; `make client-suites`
-//	go run ./test/lab suites -only sarama -run '^TestFuncConsumerGroup'  # some
-//	go run ./test/lab suites -only librdkafka -run 0103 -peer kafka      # what Apache Kafka makes of them
+//	go run ./test/lab suites -only sarama -run '^TestFuncConsumerGroup'  # a subset
+//	go run ./test/lab suites -only librdkafka -run 0103 -peer kafka      # against Apache Kafka
 //
-// Go's tests are compiled from a copy of their module, in which port numbers are replaced, and are run as they are. sarama's cut
-// connections and stop brokers: toxiproxy, which they expect, stands between, and a command `docker` of ours does what they ask of
-// `docker compose`. Of librdkafka's tests some numbers are run, once for each protocol of consumer groups. suites.go says for each suite
-// how it is run, which of its tests fail or skip themselves, and why; README.md shows that. What is not listed there must pass,
-// and what is listed must not.
+// The Go tests are compiled from a copy of their module, with only port numbers replaced. sarama's tests drop
+// connections and stop brokers, so they get the toxiproxy that they expect and a stub `docker` command that emulates
+// `docker compose`. A subset of librdkafka's tests runs once for each consumer group protocol. suites.go defines how
+// each suite runs, which tests fail or are skipped, and why; README.md shows that list. Unlisted tests must pass, and
+// listed tests must not.
 package suites

@@ -13,23 +13,23 @@ import (
 	"path/filepath"
 )
 
-// sarama's tests stop brokers, start them and read their logs by `docker compose`. Here they find a command `docker` that is this
-// program under another name: it passes its arguments on to the one that runs the nodes.
+// sarama's tests use `docker compose` to stop and start brokers and to read their logs. The `docker` command that they
+// find is this program under another name, which forwards its arguments to the process that runs the nodes.
 const (
 	dockerName    = "docker"
 	dockerAddress = "DUOLOG_SUITES_DOCKER"
 )
 
-// PlaysDocker says whether the program runs under the name of that command; Docker is then all that it does.
+// InvokedAsDocker reports whether the program was started as `docker`. If so, it must only call Docker.
 func PlaysDocker() bool { return filepath.Base(os.Args[0]) == dockerName }
 
-// Docker is the command's life. Its exit status is returned.
+// Docker runs the stub command and returns its exit status.
 func Docker(args []string) int {
 	body, err := json.Marshal(args)
 	if err == nil {
 		var answer *http.Response
 		if answer, err = http.Post("http://"+os.Getenv(dockerAddress), "application/json", bytes.NewReader(body)); err == nil {
-			defer func() { _ = answer.Body.Close() }() // it was read
+			defer func() { _ = answer.Body.Close() }() // already read
 			_, err = io.Copy(os.Stdout, answer.Body)
 			if answer.StatusCode != http.StatusOK {
 				err = errors.Join(err, errors.New(answer.Status))
@@ -43,7 +43,8 @@ func Docker(args []string) int {
 	return 0
 }
 
-// serveDocker puts the command into a folder, and plays its part for a cluster until ctx ends. The command needs env.
+// serveDocker installs the stub command in dir and serves its requests for a cluster until ctx is canceled. The command
+// needs env.
 func serveDocker(ctx context.Context, dir string, c *cluster) (env string, err error) {
 	program, err := os.Executable()
 	if err != nil {
@@ -63,7 +64,7 @@ func serveDocker(ctx context.Context, dir string, c *cluster) (env string, err e
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var args []string
 		if err := json.NewDecoder(r.Body).Decode(&args); err != nil || len(args) < 3 || args[0] != "compose" {
-			http.Error(w, fmt.Sprintf("%q is not played here", args), http.StatusNotImplemented)
+			http.Error(w, fmt.Sprintf("unsupported command %q", args), http.StatusNotImplemented)
 			return
 		}
 		out, err := c.compose(ctx, args[1:])
@@ -71,7 +72,7 @@ func serveDocker(ctx context.Context, dir string, c *cluster) (env string, err e
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
-		_, _ = io.WriteString(w, out) // whoever asked may be gone
+		_, _ = io.WriteString(w, out) // the caller may have exited
 	})}
 	go func() { _ = server.Serve(l) }() // until it is closed
 	context.AfterFunc(ctx, func() { _ = server.Close() })

@@ -13,15 +13,15 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// goTests are those of a package in Go.
+// goTests are the tests of a Go package.
 type goTests struct {
-	module string // that holds them
-	pkg    string // package in it
-	tags   string // of the build
+	module string // module that contains the tests
+	pkg    string // package within the module
+	tags   string // build tags
 	edits  []edit
 }
 
-// edit changes a text in a file of the module, everywhere that it stands. It must stand there.
+// edit replaces every occurrence of a text in a file of the module. The text must occur.
 type edit struct{ file, old, new string }
 
 func (at folders) binary() string { return filepath.Join(at.own, "tests") }
@@ -87,15 +87,15 @@ func (g goTests) play(ctx context.Context, at folders, r run) (map[string]string
 	}
 	results := goResults(text)
 	if ended != nil && !bytes.HasSuffix(bytes.TrimSpace(text), []byte("FAIL")) {
-		return nil, fmt.Errorf("the tests did not come to their end: %w", ended)
+		return nil, fmt.Errorf("the tests did not complete: %w", ended)
 	}
 	return results, nil
 }
 
-// goResult is what a test says at its end.
+// goResult matches a test's result line.
 var goResult = regexp.MustCompile(`(?m)^ *--- (PASS|FAIL|SKIP): (\S+) \(`)
 
-// goResults reads how tests ended from what they wrote. Tests within tests have a slash in their names.
+// goResults parses the test results from the output. Subtests have a slash in their names.
 func goResults(log []byte) map[string]string {
 	results := map[string]string{}
 	for _, m := range goResult.FindAllSubmatch(log, -1) {

@@ -18,20 +18,20 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// librdkafka is its tests of these numbers, separated by spaces, as far as they want a broker: others bring a false one.
+// librdkafka selects tests by space-separated numbers. Only tests that need a real broker run; the others use a mock.
 type librdkafka struct{ numbers string }
 
 // conf is a file that the tests read.
 func (at folders) conf() string { return filepath.Join(at.own, "test.conf") }
 
-// kafkaScripts are the programs of Apache Kafka that the tests start, as its distribution has them.
+// kafkaScripts are the scripts of the Apache Kafka distribution that the tests call.
 var kafkaScripts = map[string]string{
 	"kafka-run-class.sh": `exec java -Xmx256m -Dlog4j2.level=ERROR -cp "$CLASSPATH:$(dirname "$0")/../libs/*" "$@"`,
 	"kafka-topics.sh":    `exec "$(dirname "$0")/kafka-run-class.sh" org.apache.kafka.tools.TopicCommand "$@"`,
 	"kafka-acls.sh":      `exec "$(dirname "$0")/kafka-run-class.sh" org.apache.kafka.tools.AclCommand "$@"`,
 }
 
-// kafka is a folder like that of Kafka's distribution.
+// kafka returns a directory laid out like the Kafka distribution.
 func (at folders) kafka() string { return filepath.Join(at.own, "kafka") }
 
 func (at folders) layKafka(jars string) error {
@@ -50,7 +50,7 @@ func (at folders) layKafka(jars string) error {
 // rdkafkaBroker is the version of Kafka whose features the tests expect.
 const rdkafkaBroker = "4.3.1"
 
-// processes is how many numbers are tested at a time. Most of them wait.
+// processes is how many test numbers run concurrently. They are mostly idle.
 const processes = 4
 
 func (librdkafka) build(ctx context.Context, at folders) (version string, err error) {
@@ -73,7 +73,7 @@ func (librdkafka) build(ctx context.Context, at folders) (version string, err er
 	return fmt.Sprintf("v%d.%d.%d", code>>24, code>>16&0xff, code>>8&0xff), nil
 }
 
-// play runs each number in a process of its own, because a test that takes too long ends the process.
+// run runs each number in its own process, because a test timeout terminates the process.
 func (l librdkafka) play(ctx context.Context, at folders, r run) (map[string]string, error) {
 	only, err := regexp.Compile(r.only)
 	if err != nil {
@@ -112,25 +112,25 @@ func (l librdkafka) play(ctx context.Context, at folders, r run) (map[string]str
 	return results, errors.Join(err, log.Close(), ctx.Err())
 }
 
-// playNumber runs the tests of one number and returns what they said.
+// runNumber runs the tests of one number and returns their output.
 func playNumber(ctx context.Context, at folders, number string, env []string) ([]byte, error) {
 	test := exec.CommandContext(ctx, "./test-runner", "-L", "-p1")
 	test.Dir = filepath.Join(at.source(), "tests")
-	// On what they take for a CI machine the tests are more patient.
+	// With CI=true the tests use longer timeouts.
 	test.Env = slices.Concat(env, []string{"TESTS=" + number, "RDKAFKA_TEST_CONF=" + at.conf(), "KAFKA_PATH=" + at.kafka(),
 		"TEST_KAFKA_VERSION=" + rdkafkaBroker, "CI=true", "LD_LIBRARY_PATH=../src:../src-cpp"})
 	test.SysProcAttr = node.DieWithParent()
 	return test.CombinedOutput()
 }
 
-// rdkafkaBegin and rdkafkaEnd are what a test says. One that fails says nothing at its end.
+// rdkafkaBegin and rdkafkaEnd match a test's output. A failed test prints no end line.
 var (
 	rdkafkaBegin = regexp.MustCompile(`= Running test (\S+) =`)
 	rdkafkaEnd   = regexp.MustCompile(`= Test (\S+) (PASSED|SKIPPED) =`)
 )
 
-// rdkafkaResults is how the tests of a number's process ended, which was by itself and without failures if ended is nil. A number of which no
-// test ran, because they are for other brokers, skipped itself.
+// rdkafkaResults parses the results of one number's process. ended is nil if the process exited successfully. A number
+// counts as skipped if none of its tests ran because they target other brokers.
 func rdkafkaResults(number string, said []byte, ended error) map[string]string {
 	results := map[string]string{}
 	for _, m := range rdkafkaBegin.FindAllSubmatch(said, -1) {
@@ -142,7 +142,7 @@ func rdkafkaResults(number string, said []byte, ended error) map[string]string {
 	if len(results) == 0 {
 		results[number] = "SKIP"
 	}
-	if ended != nil && !slices.Contains(slices.Collect(maps.Values(results)), "FAIL") { // what failed was the end of the process
+	if ended != nil && !slices.Contains(slices.Collect(maps.Values(results)), "FAIL") { // the process failed outside any test
 		for test := range results {
 			results[test] = "FAIL"
 		}

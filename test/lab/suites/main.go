@@ -20,7 +20,7 @@ const timeout = 20 * time.Minute
 
 type options struct{ binary, cache, only, run, peer string }
 
-// Run plays the suites.
+// Run runs the suites.
 func Run(ctx context.Context, args []string) error {
 	var o options
 	f := flag.NewFlagSet("suites", flag.ExitOnError)
@@ -28,8 +28,8 @@ func Run(ctx context.Context, args []string) error {
 	f.StringVar(&o.cache, "cache", ".cache/suites", "where the suites are built and their logs are kept")
 	f.StringVar(&o.only, "only", "", "run only suites whose names start with this: "+strings.Join(names(), ", "))
 	f.StringVar(&o.run, "run", "", "run only the tests that match this regular expression")
-	f.StringVar(&o.peer, "peer", "", "judge this original instead, which is started: kafka")
-	_ = f.Parse(args) // ends the program if it fails
+	f.StringVar(&o.peer, "peer", "", "start and test this Apache broker instead: kafka")
+	_ = f.Parse(args) // exits on error
 	return runAll(ctx, o)
 }
 
@@ -48,7 +48,7 @@ func runAll(ctx context.Context, o options) (failed error) {
 	}
 	o.cache = cache
 	if o.peer != "" && o.peer != "kafka" {
-		return fmt.Errorf("-peer %s: only kafka is known", o.peer)
+		return fmt.Errorf("-peer %s: only kafka is supported", o.peer)
 	}
 	found := false
 	for i := range suites {
@@ -61,12 +61,12 @@ func runAll(ctx context.Context, o options) (failed error) {
 		}
 	}
 	if !found {
-		return fmt.Errorf("there is no suite %q", o.only)
+		return fmt.Errorf("unknown suite %q", o.only)
 	}
 	return failed
 }
 
-// judge plays one suite against fresh nodes.
+// check runs one suite against fresh nodes.
 func (s *suite) judge(ctx context.Context, o options) (err error) {
 	at := folders{cache: o.cache, own: filepath.Join(o.cache, s.name)}
 	if err := os.MkdirAll(at.own, 0o755); err != nil {
@@ -101,8 +101,8 @@ func (s *suite) judge(ctx context.Context, o options) (err error) {
 	return s.report(results, o.run != "")
 }
 
-// nodesOfOurs starts a cluster and what stands before it, and returns what the tests have to know. What was started must be
-// stopped, also after an error.
+// startDuolog starts a cluster and its proxy, and returns the run configuration for the tests. The caller must call
+// stop, even on error.
 func (s *suite) nodesOfOurs(ctx context.Context, o options, at folders, data string) (_ run, stop func() error, err error) {
 	stop = func() error { return nil }
 	var front *proxy
@@ -137,11 +137,11 @@ func (s *suite) nodesOfOurs(ctx context.Context, o options, at folders, data str
 	return r, stop, nil
 }
 
-// nodesOfKafka does the same with Apache Kafka, whose settings have the names of ours.
+// startKafka does the same for Apache Kafka, which uses the same setting names.
 func (s *suite) nodesOfKafka(ctx context.Context, o options, _ folders, data string) (_ run, stop func() error, err error) {
 	stop = func() error { return nil }
 	if s.proxied {
-		return run{}, stop, errors.New("its tests stop nodes, which is done for those of ours only")
+		return run{}, stop, errors.New("the suite stops nodes, which is supported only for duolog")
 	}
 	home, err := clients.Install(ctx, clients.Kafka, filepath.Join(o.cache, "clients"), os.Stdout)
 	if err != nil {
@@ -162,7 +162,7 @@ func (s *suite) nodesOfKafka(ctx context.Context, o options, _ folders, data str
 	return s.reach(addresses, nil, ""), func() error { return peers.StopAll(nodes) }, nil
 }
 
-// reach is a run of tests that find these nodes, where users log in, and toxiproxy.
+// newRun returns a run for the given nodes, SASL listeners and toxiproxy address.
 func (s *suite) reach(nodes, logins []string, proxy string) run {
 	r := run{brokers: strings.Join(nodes, ","), env: os.Environ()}
 	for variable, value := range s.env {

@@ -13,10 +13,10 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// toxiproxy is the command that stands between nodes and tests that cut their connections.
+// toxiproxy is the proxy through which tests drop connections to the nodes.
 const toxiproxy = "github.com/Shopify/toxiproxy/v2/cmd/server@v2.11.0"
 
-// proxy is toxiproxy in front of nodes, which it knows as kafka1 and so on.
+// proxy is a toxiproxy in front of the nodes, which it names kafka1, kafka2 and so on.
 type proxy struct {
 	listens []string // where clients reach the nodes
 	api     string   // where tests reach toxiproxy
@@ -26,7 +26,8 @@ type proxy struct {
 	process *exec.Cmd
 }
 
-// newProxy installs toxiproxy in dir and finds ports for it, before the nodes are there that have to tell clients of them.
+// newProxy installs toxiproxy in dir and reserves its ports. It runs before the nodes start, because they advertise
+// these ports.
 func newProxy(ctx context.Context, dir string, nodes int) (*proxy, error) {
 	install := exec.CommandContext(ctx, "go", "install", toxiproxy)
 	install.Env = append(os.Environ(), "GOBIN="+dir)
@@ -43,7 +44,7 @@ func newProxy(ctx context.Context, dir string, nodes int) (*proxy, error) {
 	}, nil
 }
 
-// start puts toxiproxy before the nodes that listen at upstreams.
+// start starts toxiproxy in front of the nodes at upstreams.
 func (p *proxy) start(ctx context.Context, upstreams []string) error {
 	var proxies []map[string]any
 	for i, upstream := range upstreams {
@@ -87,12 +88,12 @@ func awaitListener(ctx context.Context, address string) error {
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			return fmt.Errorf("nobody listens at %s: %w", address, err)
+			return fmt.Errorf("no listener at %s: %w", address, err)
 		}
 	}
 }
 
 func (p *proxy) stop() {
-	_ = p.process.Process.Kill() // it may have ended by itself
+	_ = p.process.Process.Kill() // it may have exited
 	_ = p.process.Wait()         // it was killed
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// excuse finds what is said of a test that may not pass.
+// findException returns the exception that covers a test, if any.
 func (s *suite) excuse(test string) *exception {
 	for i := range s.apart {
 		if e := &s.apart[i]; regexp.MustCompile("^(" + e.tests + ")$").MatchString(test) {
@@ -19,8 +19,9 @@ func (s *suite) excuse(test string) *exception {
 	return nil
 }
 
-// report tells how the tests ended and judges it: what fails or skips itself must be listed, and what is listed must end as it says. Of
-// some tests it can't be said which entries are stale. Tests within tests count with those that hold them, unless they skip themselves.
+// report prints and checks the results: every failed or skipped test must be listed, and every listed test must have
+// the listed result. Stale entries cannot be detected in a partial run. Subtests count with their parent unless they
+// are skipped.
 func (s *suite) report(results map[string]string, some bool) error {
 	count := map[string]int{}
 	wrong := 0
@@ -46,10 +47,10 @@ func (s *suite) report(results map[string]string, some bool) error {
 	for i := range s.apart {
 		if e := &s.apart[i]; !some && !used[e] {
 			wrong++
-			fmt.Printf("STALE  %s: none of them ends with %s\n", e.tests, e.how)
+			fmt.Printf("STALE  %s: no test has result %s\n", e.tests, e.how)
 		}
 	}
-	fmt.Printf("%d pass, %d fail, %d skip themselves; the list of exceptions is wrong about %d\n", count["PASS"], count["FAIL"], count["SKIP"], wrong)
+	fmt.Printf("%d passed, %d failed, %d skipped; %d mismatches with the list of exceptions\n", count["PASS"], count["FAIL"], count["SKIP"], wrong)
 	if wrong > 0 {
 		return errors.New("the results and the list of exceptions disagree")
 	}

@@ -6,27 +6,28 @@ import (
 	"slices"
 )
 
-// suite is the tests of one client, and the cluster that they want.
+// suite is one client's tests and the cluster that they need.
 type suite struct {
 	name     string
 	tests    tests
 	settings []string          // flags of `duolog start`
-	nodes    int               // of the cluster that the tests expect
-	env      map[string]string // of the tests; ADDRESSES stands for the nodes', PROXY for toxiproxy's, LOGINS for those at which users log in
-	logins   bool              // the nodes have such a listener, and a user (loginUser)
+	nodes    int               // cluster size that the tests expect
+	env      map[string]string // test environment; ADDRESSES, PROXY and LOGINS expand to the node, toxiproxy and SASL addresses
+	logins   bool              // add a SASL listener and loginUser
 	proxied  bool              // the nodes are reached through toxiproxy, and tests may stop them
 	apart    []exception
 }
 
-// tests are how a client's tests are built and run.
+// tests builds and runs a client's tests.
 type tests interface {
-	// build makes them ready, and returns the version that they are of.
+	// build prepares the tests and returns the client version.
 	build(ctx context.Context, at folders) (version string, err error)
-	// play runs those that match r.only, all if it is empty, and returns how each ended: PASS, FAIL or SKIP. What they write goes to r.log.
+	// run runs the tests that match r.only, or all if it is empty, and returns each result: PASS, FAIL or SKIP. Their
+	// output goes to r.log.
 	play(ctx context.Context, at folders, r run) (map[string]string, error)
 }
 
-// folders are where a suite lives: cache is shared with the others, own is not.
+// folders are a suite's directories: cache is shared between suites, own is private.
 type folders struct{ cache, own string }
 
 func (at folders) source() string { return filepath.Join(at.own, "source") }
@@ -39,25 +40,25 @@ type run struct {
 	brokers string // addresses
 }
 
-// exception is tests that do not pass, and why.
+// exception describes tests that are expected not to pass, and why.
 type exception struct {
 	tests  string // regular expression for whole names
-	how    string // FAIL, or SKIP if they skip themselves
+	how    string // FAIL or SKIP
 	reason string
 }
 
 var suites = []suite{
 	{
 		name: "sarama", nodes: 5, proxied: true,
-		tests: goTests{module: "github.com/IBM/sarama", pkg: ".", tags: "functional", edits: []edit{ // ports are what is free
+		tests: goTests{module: "github.com/IBM/sarama", pkg: ".", tags: "functional", edits: []edit{ // ports are assigned dynamically
 			{"functional_test.go", `fmt.Sprintf("127.0.0.1:%d", 29090+i)`, "proxy.ListenAddr"},
 		}},
 		settings: []string{"--auto-create-topics-enable=false", "--group-initial-rebalance-delay-ms=1"},
 		env:      map[string]string{"TOXIPROXY_ADDR": "http://PROXY", "KAFKA_VERSION": "4.3.1"},
 		apart: []exception{
-			{"TestFuncAdminAlterPartitionReassignments", "FAIL", "it gives each partition replicas of its own; here a partition has those of its shard, and none is on one node alone"},
-			{"TestFuncJavaInterop.*|TestJava.*", "SKIP", "they run Java programs in containers of Kafka's brokers"},
-			{"TestReadOnlyAndAllCommittedMessages", "SKIP", "sarama's authors skip it"},
+			{"TestFuncAdminAlterPartitionReassignments", "FAIL", "the test assigns replicas per partition; in duolog a partition uses its shard's replicas and cannot be placed on a single node"},
+			{"TestFuncJavaInterop.*|TestJava.*", "SKIP", "the tests run Java programs in Kafka broker containers"},
+			{"TestReadOnlyAndAllCommittedMessages", "SKIP", "disabled in sarama"},
 		},
 	},
 	{
@@ -68,15 +69,15 @@ var suites = []suite{
 			"KGO_TEST_MAX_TOPIC_PARTS": "8", "KGO_TEST_UNSAFE": "1", "KGO_TEST_SCRAM_SEEDS": "LOGINS", "KGO_TEST_SCRAM": loginUser + ":" + loginPassword},
 		logins: true,
 		apart: []exception{
-			{"TestOAuthAuth", "SKIP", "it wants a broker that takes tokens without a signature"},
-			{"TestIssueProduceBrokerTooOldFailsRecords", "SKIP", "it wants a broker that no longer takes the oldest versions of Produce"},
+			{"TestOAuthAuth", "SKIP", "requires a broker that accepts unsigned tokens"},
+			{"TestIssueProduceBrokerTooOldFailsRecords", "SKIP", "requires a broker that rejects the oldest Produce versions"},
 		},
 	},
 	{
 		name: "librdkafka", nodes: 3, tests: librdkafka{groups + transactions + offsets + "0045 0132"}, settings: rdkafkaNodes,
 		env: map[string]string{"BROKERS": "ADDRESSES"}, // for Kafka's tools
 	},
-	{ // without 0045, which ends differently from run to run: a client that unsubscribes before it has served a revocation never joins again, whatever the server
+	{ // 0045 is excluded as flaky: with any broker, a client that unsubscribes before handling a revocation never rejoins
 		name: "librdkafka-consumer", nodes: 3, tests: librdkafka{groups + transactions + offsets}, settings: rdkafkaNodes,
 		env: map[string]string{"BROKERS": "ADDRESSES", "TEST_CONSUMER_GROUP_PROTOCOL": "consumer"},
 	},
@@ -90,16 +91,17 @@ var suites = []suite{
 	},
 }
 
-// What numbers of librdkafka's tests are about. Those that take minutes come first.
+// librdkafka test numbers by subject. Tests that take minutes come first.
 const (
 	transactions = "0098 0090 0103 0129 "
 	offsets      = "0015 0029 0030 0031 0034 0054 0099 0118 0130 0140 "
 	groups       = "0113 0018 0026 0033 0056 0083 0102 0112 0122 "
-	topics       = "0107 0111 " // that come late, or go and come again
+	topics       = "0107 0111 " // topics created late, or deleted and recreated
 )
 
-// rdkafkaNodes are settings for librdkafka's tests. Some fail when a group's coordinator changes, and fresh nodes change leaders once.
+// rdkafkaNodes are the node settings for librdkafka's tests. Some tests fail if a group's coordinator changes, and a
+// fresh cluster rebalances leaders once.
 var rdkafkaNodes = []string{"--num-partitions=4", "--auto-leader-rebalance-enable=false"}
 
-// rdkafkaNoAutoCreate are those for tests that create and delete topics at times of their own.
+// rdkafkaNoAutoCreate are the settings for tests that control when topics are created and deleted.
 var rdkafkaNoAutoCreate = slices.Concat(rdkafkaNodes, []string{"--auto-create-topics-enable=false"})

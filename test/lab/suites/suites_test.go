@@ -11,20 +11,20 @@ import (
 	"github.com/duolog/duolog/internal/manual/generated"
 )
 
-// TestSuitesDocument holds README.md to the list in code.
+// TestSuitesDocument checks that README.md matches the list in the code.
 func TestSuitesDocument(t *testing.T) {
 	var table bytes.Buffer
-	table.WriteString("| Suite | Tests that don't pass | | Why |\n|---|---|---|---|\n")
+	table.WriteString("| Suite | Tests | Result | Why |\n|---|---|---|---|\n")
 	for _, s := range suites {
 		for _, e := range s.apart {
-			how := map[string]string{"FAIL": "fail", "SKIP": "skip themselves"}[e.how]
+			how := map[string]string{"FAIL": "fail", "SKIP": "skipped"}[e.how]
 			fmt.Fprintf(&table, "| %s | `%s` | %s | %s |\n", s.name, strings.ReplaceAll(e.tests, "|", `\|`), how, e.reason)
 		}
 	}
 	generated.Part(t, "README.md", "suites of clients", table.String())
 }
 
-// TestReport plants one result of each kind.
+// TestReport injects one result of each kind.
 func TestReport(t *testing.T) {
 	s := suite{apart: []exception{{"TestLate|TestLater", "FAIL", "later"}, {"TestOut(/.*)?", "SKIP", "never"}}}
 	log := "=== RUN   TestA\n    --- FAIL: TestA/inner (0.1s)\n    --- SKIP: TestOut/inner (0.1s)\n" +
@@ -33,10 +33,10 @@ func TestReport(t *testing.T) {
 		a, out, later string
 		some, ok      bool
 	}{
-		{"PASS", "SKIP", "FAIL", false, true}, // as is known
+		{"PASS", "SKIP", "FAIL", false, true}, // as listed
 		{"FAIL", "SKIP", "FAIL", false, false},
-		{"SKIP", "SKIP", "FAIL", false, false}, // nobody says why
-		{"PASS", "FAIL", "FAIL", false, false}, // it ends otherwise
+		{"SKIP", "SKIP", "FAIL", false, false}, // unlisted skip
+		{"PASS", "FAIL", "FAIL", false, false}, // different result than listed
 		{"PASS", "SKIP", "PASS", false, false}, // stale
 		{"PASS", "SKIP", "PASS", true, false},
 	} {
@@ -57,7 +57,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestRdkafkaResults reads what librdkafka's tests say, of processes that end well and others.
+// TestRdkafkaResults parses librdkafka test output from successful and failed processes.
 func TestRdkafkaResults(t *testing.T) {
 	const begun = "[<MAIN>/1s] ===== Running test 0103_transactions =====\n[x] === Running test 0103_more ===\n"
 	for _, c := range []struct {
