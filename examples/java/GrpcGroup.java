@@ -7,12 +7,12 @@ import org.apache.rocketmq.client.apis.ClientServiceProvider;
 import org.apache.rocketmq.client.apis.consumer.ConsumeResult;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 
-/** RocketMQ 5's client for gRPC sends messages with tags and keys, and a push consumer gets those that its group wants. */
+/** The RocketMQ 5 gRPC client sends messages with tags and keys, and a push consumer filters them by tag. */
 public class GrpcGroup {
     public static void main(String[] args) throws Exception {
         var provider = ClientServiceProvider.loadService();
         var node = ClientConfiguration.newBuilder().setEndpoints(System.getenv().getOrDefault("GRPC", "127.0.0.1:8081"))
-            .setRequestTimeout(Duration.ofSeconds(30)).build(); // the default of 3 s is short for a JVM that has just started
+            .setRequestTimeout(Duration.ofSeconds(30)).build(); // the 3 s default is short for a cold JVM
 
         var shop = provider.newProducerBuilder().setClientConfiguration(node).setTopics("example-java-grpc").build();
         for (String state : new String[] {"open", "paid", "sent"}) {
@@ -27,7 +27,7 @@ public class GrpcGroup {
             .setMessageListener(m -> {
                 System.out.println(m.getKeys().iterator().next() + " is " + m.getTag().orElseThrow());
                 arrived.countDown();
-                return ConsumeResult.SUCCESS; // FAILURE brings it again, and at last to %DLQ%example-java-grpc-accounts
+                return ConsumeResult.SUCCESS; // FAILURE retries, then moves it to %DLQ%example-java-grpc-accounts
             }).build();
         arrived.await();
         billing.close();

@@ -9,7 +9,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Apache Kafka's own client sends a record that becomes visible later: a header says when. Kafka itself cannot do that. */
+/** The Apache Kafka client produces a delayed record by setting a header. Kafka itself does not support this. */
 public class KafkaDelay {
     public static void main(String[] args) throws Exception {
         Map<String, Object> config = Map.of("bootstrap.servers", System.getenv().getOrDefault("KAFKA", "127.0.0.1:9092"));

@@ -8,7 +8,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Apache Kafka's own client writes records, and reads them as a member of a group that remembers how far it is. */
+/** The Apache Kafka client produces records, then consumes them in a consumer group and commits offsets. */
 public class KafkaGroup {
     public static void main(String[] args) throws Exception {
         String address = System.getenv().getOrDefault("KAFKA", "127.0.0.1:9092");

@@ -13,13 +13,13 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** A member of a share group acknowledges tasks one by one. What fails comes again, to it or to another member. */
+/** A member of a share group acknowledges tasks one by one. Failed tasks are redelivered to any member. */
 public class KafkaShare {
     public static void main(String[] args) throws Exception {
         String address = System.getenv().getOrDefault("KAFKA", "127.0.0.1:9092");
-        String name = "example-share-java"; // of the topic and the group
+        String name = "example-share-java"; // topic and group name
         try (var admin = Admin.create(Map.of("bootstrap.servers", address))) {
-            // By default a group gets what is written after its first member has come.
+            // By default a group only receives records produced after its first member joins.
             var earliest = new AlterConfigOp(new ConfigEntry("share.auto.offset.reset", "earliest"), AlterConfigOp.OpType.SET);
             admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, name), List.of(earliest))).all().get();
         }

@@ -7,13 +7,13 @@ import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 
-/** Apache RocketMQ's own client sends messages that are delivered later, to the millisecond. */
+/** The Apache RocketMQ client sends delayed messages with millisecond precision. */
 public class RocketDelay {
     public static void main(String[] args) throws Exception {
         String nameServer = System.getenv().getOrDefault("NAMESRV_ADDR", "127.0.0.1:9876");
         var shop = new DefaultMQProducer("example-java-reminders");
         shop.setNamesrvAddr(nameServer);
-        shop.setMqClientApiTimeout(10_000); // a Java machine that has just started is slow, and 3 s the default
+        shop.setMqClientApiTimeout(10_000); // the 3 s default is short for a cold JVM
         shop.setSendMsgTimeout(10_000);
         shop.start();
         long sent = System.currentTimeMillis();

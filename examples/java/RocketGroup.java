@@ -7,13 +7,13 @@ import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 
-/** Apache RocketMQ's own client sends messages with tags and keys, and a push consumer gets those that its group wants. */
+/** The Apache RocketMQ client sends messages with tags and keys, and a push consumer filters them by tag. */
 public class RocketGroup {
     public static void main(String[] args) throws Exception {
         String nameServer = System.getenv().getOrDefault("NAMESRV_ADDR", "127.0.0.1:9876");
         var shop = new DefaultMQProducer("example-java-shop");
         shop.setNamesrvAddr(nameServer);
-        shop.setMqClientApiTimeout(10_000); // a Java machine that has just started is slow, and 3 s the default
+        shop.setMqClientApiTimeout(10_000); // the 3 s default is short for a cold JVM
         shop.setSendMsgTimeout(10_000);
         shop.start();
         for (String state : new String[] {"open", "paid", "sent"}) {
@@ -30,7 +30,7 @@ public class RocketGroup {
                 System.out.println(m.getKeys() + " is " + m.getTags());
                 wanted.countDown();
             });
-            return ConsumeConcurrentlyStatus.CONSUME_SUCCESS; // RECONSUME_LATER brings them again, and at last to the dead letters
+            return ConsumeConcurrentlyStatus.CONSUME_SUCCESS; // RECONSUME_LATER retries, then dead-letters them
         });
         billing.start();
         wanted.await();

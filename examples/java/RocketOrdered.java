@@ -11,15 +11,15 @@ import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 
 /**
- * Messages of one order go to one queue, and an orderly consumer gets each queue's messages one after the other: what happens to an order
- * is seen in the order in which it happened, while other orders go on beside it.
+ * Messages of one order go to one queue, and an orderly consumer processes each queue sequentially. The events of
+ * one order stay in sequence while different orders are processed in parallel.
  */
 public class RocketOrdered {
     public static void main(String[] args) throws Exception {
         String nameServer = System.getenv().getOrDefault("NAMESRV_ADDR", "127.0.0.1:9876");
         var shop = new DefaultMQProducer("example-java-steps");
         shop.setNamesrvAddr(nameServer);
-        shop.setMqClientApiTimeout(10_000); // a Java machine that has just started is slow, and 3 s the default
+        shop.setMqClientApiTimeout(10_000); // the 3 s default is short for a cold JVM
         shop.setSendMsgTimeout(10_000);
         shop.start();
         for (String step : new String[] {"opened", "paid", "sent"}) {

@@ -12,15 +12,15 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageRequestMode;
 
 /**
- * Two couriers share all queues by POP: each parcel is lent to one of them for a while. One courier falls asleep over the first parcel, and the
- * other one delivers the rest. Of consumers that pull, each has queues of its own, and what lies in those of the sleeper would wait.
+ * Two POP consumers share all queues: each message is leased to one of them. One consumer stalls on its first message
+ * and the other processes the rest. With pull consumers, the stalled consumer's queues would be blocked.
  */
 public class RocketPop {
     public static void main(String[] args) throws Exception {
         String nameServer = System.getenv().getOrDefault("NAMESRV_ADDR", "127.0.0.1:9876");
         var depot = new DefaultMQProducer("example-java-depot");
         depot.setNamesrvAddr(nameServer);
-        depot.setMqClientApiTimeout(10_000); // a Java machine that has just started is slow, and 3 s the default
+        depot.setMqClientApiTimeout(10_000); // the 3 s default is short for a cold JVM
         depot.setSendMsgTimeout(10_000);
         depot.start();
         var sent = depot.send(new Message("example-java-parcels", "to the castle".getBytes(StandardCharsets.UTF_8)));
@@ -39,9 +39,9 @@ public class RocketPop {
             var courier = couriers[i] = new DefaultMQPushConsumer("example-java-couriers");
             courier.setNamesrvAddr(nameServer);
             courier.setInstanceName("courier-" + i);
-            courier.setClientRebalance(false); // the broker says who gets what, and how
+            courier.setClientRebalance(false); // the broker assigns queues and the consume mode
             courier.setPopBatchNums(1);
-            courier.setPopThresholdForQueue(0); // take no further parcel along while there is one to deliver
+            courier.setPopThresholdForQueue(0); // do not prefetch while a message is in flight
             courier.setConsumeThreadMin(1);
             courier.setConsumeThreadMax(1);
             courier.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
@@ -55,7 +55,7 @@ public class RocketPop {
                     }
                 }
                 String parcel = new String(messages.get(0).getBody(), StandardCharsets.UTF_8);
-                if (parcels.add(parcel)) { // one that a courier keeps for more than a minute goes to the other, too
+                if (parcels.add(parcel)) { // a message held for over a minute is redelivered
                     System.out.println("delivered " + parcel);
                     delivered.release();
                 }
@@ -69,11 +69,11 @@ public class RocketPop {
         delivered.acquire(5);
         awake.countDown();
         delivered.acquire();
-        Thread.sleep(2_000); // the client tells the broker once its function has returned
+        Thread.sleep(2_000); // the client reports the result after the callback returns
         for (var courier : couriers) {
             courier.shutdown();
         }
         depot.shutdown();
-        System.exit(0); // the client leaves threads behind that consumed by POP
+        System.exit(0); // the client leaves its POP threads running
     }
 }

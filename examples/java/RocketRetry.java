@@ -8,20 +8,21 @@ import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 
 /**
- * A consumer that fails gets the message again, later each time. This one says itself when, and gives up after the third time: then the
- * message is among the group's dead letters, which "duolog dlq show example-java-kitchen" lists.
+ * A failed message is redelivered with increasing delays. This consumer sets the delay itself and gives up after the
+ * third attempt. The message then moves to the group's dead-letter queue:
+ * "duolog dlq show example-java-kitchen" lists it.
  *
- * A new group takes up to half a minute until its first retry: its client looks for new topics that often.
+ * The first retry of a new group can take up to 30 seconds, the interval at which the client discovers new topics.
  */
 public class RocketRetry {
     static final int AFTER_ONE_SECOND = 1; // the first delay level
-    static final int NEVER = -1; // to the dead letters
+    static final int NEVER = -1; // send to the dead-letter queue
 
     public static void main(String[] args) throws Exception {
         String nameServer = System.getenv().getOrDefault("NAMESRV_ADDR", "127.0.0.1:9876");
         var waiter = new DefaultMQProducer("example-java-waiter");
         waiter.setNamesrvAddr(nameServer);
-        waiter.setMqClientApiTimeout(10_000); // a Java machine that has just started is slow, and 3 s the default
+        waiter.setMqClientApiTimeout(10_000); // the 3 s default is short for a cold JVM
         waiter.setSendMsgTimeout(10_000);
         waiter.start();
         waiter.send(new Message("example-java-meals", "roast unicorn".getBytes(StandardCharsets.UTF_8)));
@@ -41,7 +42,7 @@ public class RocketRetry {
         });
         kitchen.start();
         tries.await();
-        Thread.sleep(2_000); // the client tells the broker once its function has returned
+        Thread.sleep(2_000); // the client reports the result after the callback returns
         kitchen.shutdown();
         waiter.shutdown();
     }

@@ -10,9 +10,9 @@ import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
-/** A message that consumers see only if the shop's own transaction succeeds. */
+/** A transactional message is visible to consumers only if the shop's local transaction succeeds. */
 public class RocketTransaction {
-    /** The shop's own database. */
+    /** The shop's local database. */
     static final class Database implements TransactionListener {
         @Override
         public LocalTransactionState executeLocalTransaction(Message message, Object order) {
@@ -21,7 +21,7 @@ public class RocketTransaction {
 
         @Override
         public LocalTransactionState checkLocalTransaction(MessageExt message) {
-            return LocalTransactionState.COMMIT_MESSAGE; // the broker has heard nothing: look into the database
+            return LocalTransactionState.COMMIT_MESSAGE; // the broker received no decision: check the database
         }
     }
 
@@ -30,7 +30,7 @@ public class RocketTransaction {
         var shop = new TransactionMQProducer("example-java-transactions");
         shop.setNamesrvAddr(nameServer);
         shop.setTransactionListener(new Database());
-        shop.setMqClientApiTimeout(10_000); // a Java machine that has just started is slow, and 3 s the default
+        shop.setMqClientApiTimeout(10_000); // the 3 s default is short for a cold JVM
         shop.setSendMsgTimeout(10_000);
         shop.start();
         for (String state : new String[] {"void", "paid"}) {

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The clients that the programs here use. `mvn dependency:copy-dependencies -DoutputDirectory=lib` fetches them. -->
+<!-- Client libraries for the examples. `mvn dependency:copy-dependencies -DoutputDirectory=lib` fetches them. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>com.github.duolog.examples</groupId>

@@ -1,4 +1,4 @@
-// RocketMQ 5's client for gRPC sends messages with tags and keys, and a simple consumer gets those that its group wants.
+// The RocketMQ 5 gRPC client sends messages with tags and keys, and a simple consumer filters them by tag.
 //
 //	npm install rocketmq-client-nodejs && node examples/node/grpc-group.js
 const { Producer, SimpleConsumer } = require('rocketmq-client-nodejs')
@@ -19,7 +19,7 @@ async function main() {
   })
   await billing.startup()
   for (let got = 0; got < 2;) {
-    for (const order of await billing.receive(16, 60_000)) { // it has them for a minute; then others get them
+    for (const order of await billing.receive(16, 60_000)) { // invisible to other consumers for a minute
       console.log(`${order.keys[0]} is ${order.tag}`)
       await billing.ack(order)
       got++

@@ -1,4 +1,4 @@
-"""RocketMQ 5's client for gRPC sends messages with tags and keys, and a simple consumer gets those that its group wants.
+"""The RocketMQ 5 gRPC client sends messages with tags and keys, and a simple consumer filters them by tag.
 
     pip install rocketmq-python-client && python examples/python/grpc_group.py
 """
@@ -20,7 +20,7 @@ billing = SimpleConsumer(node, "example-python-accounts", {topic: FilterExpressi
 billing.startup()
 got = 0
 while got < 2:
-    for order in billing.receive(16, 60) or ():  # it has them for a minute; then others get them
+    for order in billing.receive(16, 60) or ():  # invisible to other consumers for a minute
         print(*order.keys, "is", order.tag)
         billing.ack(order)
         got += 1

@@ -1,4 +1,5 @@
-// A Kafka client writes orders, and a RocketMQ client that wants only the paid ones gets them: one topic, no bridge between.
+// A Kafka producer writes orders and a RocketMQ consumer receives the paid ones, from the same topic and without a
+// bridge.
 //
 //	go run ./examples/go/both-worlds
 package main
@@ -30,7 +31,7 @@ func main() {
 	for i, state := range []string{"open", "paid", "open", "paid"} {
 		check(producer.ProduceSync(ctx, &kgo.Record{
 			Topic: "example-both", Key: fmt.Appendf(nil, "order-%d", i), Value: []byte("42 EUR"),
-			Headers: []kgo.RecordHeader{{Key: "TAGS", Value: []byte(state)}}, // what RocketMQ calls a tag
+			Headers: []kgo.RecordHeader{{Key: "TAGS", Value: []byte(state)}}, // the RocketMQ tag
 		}).FirstErr())
 	}
 

@@ -1,4 +1,4 @@
-// franz-go sends a record that becomes visible later: a header says when. Kafka itself cannot do that.
+// franz-go produces a delayed record: a header sets the delay. Apache Kafka does not support this.
 //
 //	go run ./examples/go/franz-delay
 package main

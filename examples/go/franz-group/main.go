@@ -1,4 +1,4 @@
-// franz-go writes records, and reads them as a member of a group that remembers how far it is.
+// franz-go produces records, then consumes them in a consumer group and commits offsets.
 //
 //	go run ./examples/go/franz-group
 package main
@@ -32,7 +32,7 @@ func main() {
 			fmt.Printf("partition %d, offset %d: %s = %s\n", r.Partition, r.Offset, r.Key, r.Value)
 			read++
 		})
-		check(client.CommitUncommittedOffsets(ctx)) // the group goes on from here, wherever it runs next
+		check(client.CommitUncommittedOffsets(ctx)) // the group resumes from these offsets
 	}
 }
 

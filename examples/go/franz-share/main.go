@@ -1,4 +1,5 @@
-// Two members of a share group share one partition: each task goes to one of them, and comes again if it fails.
+// Two members of a share group consume one partition. Each task is delivered to one member, and redelivered if it
+// fails.
 //
 //	go run ./examples/go/franz-share
 package main
@@ -18,7 +19,7 @@ import (
 )
 
 const (
-	name  = "example-share" // of the topic and the group
+	name  = "example-share" // topic and group name
 	tasks = 6
 )
 
@@ -37,7 +38,8 @@ func main() {
 			begin.AddOffset(name, task.Partition, task.Offset, -1)
 		}
 	}
-	// By default a new group gets what is written after its first member has come. This one is to begin with the first task.
+	// By default a new group only receives records produced after its first member joins. Start this group at the first
+	// task.
 	begun, err := kadm.NewClient(producer).AlterShareGroupOffsets(ctx, name, begin)
 	check(cmp.Or(err, begun.Error()))
 
@@ -63,7 +65,7 @@ func main() {
 					}
 				})
 			}
-			check(member.FlushAcks(context.Background())) // else they are sent with the next poll
+			check(member.FlushAcks(context.Background())) // otherwise acks are sent with the next poll
 		})
 	}
 	members.Wait()

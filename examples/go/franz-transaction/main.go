@@ -1,4 +1,4 @@
-// franz-go reads orders and writes bills in transactions: each order is billed once, whatever fails on the way.
+// franz-go consumes orders and produces bills in transactions, so each order is billed exactly once despite failures.
 //
 //	go run ./examples/go/franz-transaction
 package main
@@ -19,7 +19,7 @@ func main() {
 	defer cancel()
 	kafka := kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092"))
 	client, err := kgo.NewClient(kafka, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("example-bills"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted())) // sees only what was committed
+		kgo.FetchIsolationLevel(kgo.ReadCommitted())) // read committed records only
 	check(err)
 	defer client.Close()
 	for i := range 3 {
@@ -37,7 +37,7 @@ func main() {
 		orders.EachRecord(func(r *kgo.Record) {
 			session.Produce(ctx, &kgo.Record{Topic: "example-bills", Value: append([]byte("bill for "), r.Value...)}, nil)
 		})
-		committed, err := session.End(ctx, kgo.TryCommit) // the bills and the group's offsets, or neither
+		committed, err := session.End(ctx, kgo.TryCommit) // commits bills and offsets atomically
 		check(err)
 		if committed {
 			billed += orders.NumRecords()

@@ -1,4 +1,5 @@
-// A Kafka client keeps a table of prices, and a RocketMQ client reads it: a compacted topic has the newest record of each key, for ever.
+// A Kafka client maintains a price table and a RocketMQ client reads it. A compacted topic retains the latest record of
+// each key indefinitely.
 //
 //	go run ./examples/go/latest-values
 package main
@@ -42,7 +43,7 @@ func main() {
 	last := int64(0)
 	for _, r := range []*kgo.Record{
 		{Key: []byte("apple"), Value: []byte("1 EUR")}, {Key: []byte("pear"), Value: []byte("2 EUR")},
-		{Key: []byte("pear")}, // without a value: there are no pears any more
+		{Key: []byte("pear")}, // a tombstone deletes the key
 		{Key: []byte("apple"), Value: []byte("3 EUR")}, {Key: []byte("plum"), Value: []byte("4 EUR")},
 	} {
 		r.Topic = topic
@@ -50,7 +51,7 @@ func main() {
 		last = r.Offset
 	}
 
-	// A group of its own for each run, so that it reads from the beginning.
+	// Each run uses a new group, so that it reads from the beginning.
 	board, err := rocketmq.NewPushConsumer(consumer.WithGroupName(fmt.Sprint("example-prices-", os.Getpid())), consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset), consumer.WithConsumerOrder(true))
 	check(err)

@@ -1,4 +1,5 @@
-// rocketmq-client-go sends a message that is delivered later: by one of the 18 levels, or, with a property, at any time.
+// rocketmq-client-go sends delayed messages, using one of the 18 delay levels or a property with an exact delivery
+// time.
 //
 //	go run ./examples/go/rocketmq-delay
 package main

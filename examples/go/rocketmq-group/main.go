@@ -1,4 +1,4 @@
-// rocketmq-client-go sends messages with tags and keys, and a push consumer gets those that its group wants.
+// rocketmq-client-go sends messages with tags and keys, and a push consumer filters them by tag.
 //
 //	go run ./examples/go/rocketmq-group
 package main
@@ -43,7 +43,7 @@ func main() {
 			for _, m := range messages {
 				wanted <- m
 			}
-			return consumer.ConsumeSuccess, nil // ConsumeRetryLater brings them again, and at last to %DLQ%example-accounts
+			return consumer.ConsumeSuccess, nil // ConsumeRetryLater retries, then moves them to %DLQ%example-accounts
 		}))
 	check(billing.Start())
 	for range 2 {

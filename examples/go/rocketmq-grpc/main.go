@@ -1,4 +1,4 @@
-// RocketMQ 5's client for gRPC sends messages with tags and keys, and a simple consumer gets those that its group wants.
+// The RocketMQ 5 gRPC client sends messages with tags and keys, and a simple consumer filters them by tag.
 //
 //	go run ./examples/go/rocketmq-grpc
 package main
@@ -42,9 +42,9 @@ func main() {
 	billing.SetRequestTimeout(30 * time.Second)
 	check(billing.Start())
 	for got := 0; got < 2; {
-		messages, err := billing.Receive(ctx, 16, time.Minute) // it has them for so long; then others get them
+		messages, err := billing.Receive(ctx, 16, time.Minute) // invisible to other consumers for a minute
 		if status, ok := rocketmq.AsErrRpcStatus(err); ok && status.GetCode() == int32(v2.Code_MESSAGE_NOT_FOUND) {
-			continue // none came within the await duration
+			continue // no message within the await duration
 		}
 		check(err)
 		for _, m := range messages {

@@ -1,5 +1,5 @@
-// Messages with one sharding key go to one queue, and an orderly consumer gets each queue's messages one after the other: what happens to
-// an order is seen in the order in which it happened, while other orders go on beside it.
+// Messages with the same sharding key go to the same queue, and an orderly consumer processes each queue sequentially.
+// The events of one order stay in sequence while different orders are processed in parallel.
 //
 //	go run ./examples/go/rocketmq-ordered
 package main

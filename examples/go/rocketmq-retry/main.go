@@ -1,7 +1,8 @@
-// A consumer that fails gets the message again, later each time. This one says itself when, and gives up after the third time: then the
-// message is among the group's dead letters, which `duolog dlq show example-kitchen` lists.
+// A failed message is redelivered with increasing delays. This consumer sets the delay itself and gives up after the
+// third attempt. The message then moves to the group's dead-letter queue, which `duolog dlq show example-kitchen`
+// lists.
 //
-// A new group takes up to half a minute until its first retry: its client looks for new topics that often.
+// The first retry of a new group can take up to 30 seconds, the interval at which the client discovers new topics.
 //
 //	go run ./examples/go/rocketmq-retry
 package main
@@ -23,7 +24,7 @@ import (
 
 const (
 	afterOneSecond = 1  // the first delay level
-	never          = -1 // to the dead letters
+	never          = -1 // send to the dead-letter queue
 )
 
 func main() {
@@ -50,7 +51,7 @@ func main() {
 			retry.DelayLevelWhenNextConsume = never
 			select {
 			case done <- struct{}{}:
-			default: // another one has been given up before
+			default: // already signaled for another message
 			}
 		}
 		fmt.Printf("%s: failed %d times\n", messages[0].Body, tries)
@@ -58,7 +59,7 @@ func main() {
 	}))
 	check(kitchen.Start())
 	<-done
-	time.Sleep(2 * time.Second) // the client tells the broker once its function has returned
+	time.Sleep(2 * time.Second) // the client reports the result after the callback returns
 	check(kitchen.Shutdown())
 	check(waiter.Shutdown())
 }

@@ -1,4 +1,4 @@
-// A push consumer of rocketmq-client-go gets the messages whose properties an SQL92 expression is true of.
+// A rocketmq-client-go push consumer filters messages by an SQL92 expression on their properties.
 //
 //	go run ./examples/go/rocketmq-sql
 package main
@@ -29,7 +29,7 @@ func main() {
 	check(shop.Start())
 	for i, order := range []struct{ region, euros string }{{"eu", "42"}, {"us", "120"}, {"eu", "250"}} {
 		m := primitive.NewMessage("example-sql", []byte(order.euros+" EUR"))
-		m.WithProperties(map[string]string{"region": order.region, "euros": order.euros}) // of a Kafka record, headers
+		m.WithProperties(map[string]string{"region": order.region, "euros": order.euros}) // headers, in a Kafka record
 		m.WithKeys([]string{fmt.Sprintf("order-%d", i)})
 		_, err := shop.SendSync(ctx, m)
 		check(err)

@@ -1,5 +1,6 @@
-// A transactional message: it is stored first, then the shop changes its own database, and only if that succeeds do consumers see it.
-// If the shop dies in between, the broker asks another producer of its group.
+// A transactional message is stored first, and becomes visible to consumers only if the shop's local database
+// transaction succeeds. If the producer crashes in between, the broker checks the transaction with another producer of
+// the group.
 //
 //	go run ./examples/go/rocketmq-transaction
 package main
@@ -19,10 +20,10 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 )
 
-// database is the shop's own.
+// database represents the shop's local database.
 type database struct{}
 
-// ExecuteLocalTransaction changes the database, now that the message is safe.
+// ExecuteLocalTransaction updates the database after the half message is stored.
 func (database) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
 	if string(m.Body) == "order 1 is paid" {
 		return primitive.CommitMessageState
@@ -30,7 +31,8 @@ func (database) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTra
 	return primitive.RollbackMessageState
 }
 
-// CheckLocalTransaction answers the broker that has heard nothing: look into the database.
+// CheckLocalTransaction is called when the broker has received no decision. It should look up the outcome in the
+// database.
 func (database) CheckLocalTransaction(*primitive.MessageExt) primitive.LocalTransactionState {
 	return primitive.CommitMessageState
 }

@@ -1,4 +1,4 @@
-// sarama sends a record that becomes visible later: a header says when. Kafka itself cannot do that.
+// sarama produces a delayed record: a header sets the delivery time. Apache Kafka does not support this.
 //
 //	go run ./examples/go/sarama-delay
 package main
@@ -36,7 +36,7 @@ func main() {
 	case record := <-partition.Messages():
 		fmt.Printf("%s, after %v\n", record.Value, time.Since(sent).Round(100*time.Millisecond))
 	case <-time.After(time.Minute):
-		log.Fatal("nothing came")
+		log.Fatal("timed out waiting for the record")
 	}
 	check(partition.Close())
 	check(consumer.Close())

@@ -1,4 +1,4 @@
-// sarama writes records, and reads them as a member of a group that remembers how far it is.
+// sarama produces records, then consumes them in a consumer group and commits offsets.
 //
 //	go run ./examples/go/sarama-group
 package main
@@ -39,7 +39,7 @@ func main() {
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	m := &member{left: 3, stop: stop}
-	for reading.Err() == nil { // a rebalance ends Consume, and the next call joins again
+	for reading.Err() == nil { // Consume returns on a rebalance; the next call rejoins
 		if err := group.Consume(reading, []string{"example-sarama"}, m); reading.Err() == nil {
 			check(err)
 		}
@@ -48,7 +48,7 @@ func main() {
 	check(ctx.Err())
 }
 
-// member reads until it has seen enough. All records have one key, and so one partition.
+// member consumes a fixed number of records. All records have the same key, so they are in one partition.
 type member struct {
 	left int
 	stop func()
