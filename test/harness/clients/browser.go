@@ -7,8 +7,8 @@ import (
 	"os/exec"
 )
 
-// Browser returns the path of Chromium: the environment variable CHROMIUM, or else the one on the path. Without either it installs
-// Debian's, with fonts for both languages of the console.
+// Browser returns the path of Chromium, from the CHROMIUM environment variable or else from PATH. If neither has it,
+// Browser installs the Debian package, with fonts for both console languages.
 func Browser(ctx context.Context, progress io.Writer) (string, error) {
 	if named := os.Getenv("CHROMIUM"); named != "" {
 		return exec.LookPath(named)

@@ -21,54 +21,54 @@ import (
 //go:embed recipes
 var recipes embed.FS
 
-// Home says where the installed clients are.
+// Home holds the paths of the installed clients.
 type Home struct {
-	Dir    string // the folder that holds them all
-	Kcat   string // the program
-	Python string // the interpreter that knows confluent-kafka
-	Node   string // the folder whose node_modules hold kafkajs
-	Kafka  string // the folder with the jars of Apache Kafka
+	Dir    string // root directory
+	Kcat   string // executable
+	Python string // interpreter with confluent-kafka
+	Node   string // directory whose node_modules contains kafkajs
+	Kafka  string // jar directory of Apache Kafka
 
-	RocketMQ4, RocketMQ5 string // folders with the jars of RocketMQ's Java client, lines 4.9 and 5
+	RocketMQ4, RocketMQ5 string // jar directories of the RocketMQ 4.9 and 5 Java clients
 
-	RocketMQGRPC string // the folder with the jars of its Java client for gRPC
+	RocketMQGRPC string // jar directory of the RocketMQ gRPC Java client
 
-	RocketMQTools string // the folder with the jars of mqadmin
+	RocketMQTools string // jar directory of mqadmin
 
-	RocketMQSpring string // the folder with the jars of Spring Boot and rocketmq-spring
+	RocketMQSpring string // jar directory of Spring Boot and rocketmq-spring
 
-	RocketMQ string // the folder with the jars of Apache RocketMQ; only with Servers
+	RocketMQ string // jar directory of Apache RocketMQ; only with Servers
 
 	// Only with Ecosystem:
-	Ecosystem  string // the folder with the jars of Connect, Debezium, MirrorMaker and Streams
-	Spring     string // the folder with the jars of Spring for Kafka
-	Flink      string // the folder with the jars of Apache Flink
-	Quix       string // the interpreter that knows Quix Streams
-	PostgreSQL string // the folder with Debian's packages of the server
+	Ecosystem  string // jar directory of Connect, Debezium, MirrorMaker and Streams
+	Spring     string // jar directory of Spring for Kafka
+	Flink      string // jar directory of Apache Flink
+	Quix       string // interpreter with Quix Streams
+	PostgreSQL string // directory with the Debian server packages
 
-	Librdkafka string // the folder with its sources and its tests, built; only with Librdkafka
+	Librdkafka string // directory with sources and built tests; only with Librdkafka
 }
 
-// Scope says what to install.
+// Scope selects the software to install.
 type Scope int
 
 const (
-	Clients    Scope = iota // what judges a broker; Apache Kafka's broker comes along with its tools
-	Servers                 // what `make peers` starts, and no more
-	Ecosystem               // programs that people run around Kafka, and Apache Kafka
+	Clients    Scope = iota // conformance clients; Apache Kafka's tools include its broker
+	Servers                 // only the servers that `make peers` starts
+	Ecosystem               // Kafka ecosystem tools, and Apache Kafka
 	Kafka                   // Apache Kafka alone
 	Librdkafka              // librdkafka's own tests, and Apache Kafka, whose tools they use
 )
 
-// attempts is how often a download is tried.
+// attempts is the maximum number of download attempts.
 const attempts = 3
 
-// A recipe installs one thing into a folder of its own.
+// A recipe installs one component into its own directory.
 type recipe struct {
 	name  string
 	scope []Scope
-	dir   string // below the cache and below recipes/
-	file  string // what pins the versions; an install made by the same bytes is kept
+	dir   string // relative to both the cache and recipes/
+	file  string // pins the versions; an installation from identical content is reused
 	steps func(dir string) [][]string
 }
 
@@ -93,12 +93,12 @@ var table = []recipe{
 	{"librdkafka's tests", []Scope{Librdkafka}, "librdkafka", "build.sh", script("build.sh")},
 }
 
-// script does all in a shell script, which is the recipe's file.
+// script runs the recipe's file as a shell script.
 func script(file string) func(dir string) [][]string {
 	return func(dir string) [][]string { return [][]string{{"sh", filepath.Join(dir, file)}} }
 }
 
-// makeVenv gives Python's packages an environment of their own.
+// makeVenv installs Python packages into a virtual environment.
 func makeVenv(dir string) [][]string {
 	return [][]string{
 		{"python3", "-m", "venv", "--clear", filepath.Join(dir, "venv")},
@@ -106,13 +106,13 @@ func makeVenv(dir string) [][]string {
 	}
 }
 
-// copyJars lets Maven copy what a pom depends on beside it.
+// copyJars runs Maven to copy a pom's dependencies next to it.
 func copyJars(dir string) [][]string {
 	return [][]string{{"mvn", "-B", "-q", "-ntp", "-Dmaven.wagon.http.retryHandler.count=8", "-Daether.connector.http.retryHandler.count=8", "-f", filepath.Join(dir, "pom.xml"), "dependency:copy-dependencies",
 		"-DincludeScope=runtime", "-DoutputDirectory=" + filepath.Join(dir, "jars")}}
 }
 
-// Install brings what the scope asks for into dir, or finds it there, and tells progress line by line.
+// Install installs the scope's missing components into dir and writes status lines to progress.
 func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (*Home, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -143,7 +143,7 @@ func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (
 type installer struct {
 	dir string
 
-	maven sync.Mutex // held while Maven runs: two of them at a time may spoil the repository that they share
+	maven sync.Mutex // serializes Maven runs, which could corrupt their shared repository
 
 	mu       sync.Mutex // guards progress
 	progress io.Writer
@@ -155,14 +155,14 @@ func (i *installer) tell(format string, args ...any) {
 	fmt.Fprintf(i.progress, format+"\n", args...)
 }
 
-// follow installs by a recipe unless that was done before.
+// install runs a recipe unless it is already installed.
 func (i *installer) follow(ctx context.Context, r recipe) error {
 	want, err := recipes.ReadFile("recipes/" + r.dir + "/" + r.file)
 	if err != nil {
 		return err
 	}
 	dir := filepath.Join(i.dir, r.dir)
-	done := filepath.Join(dir, "installed") // written last: a copy of the recipe that was followed to its end
+	done := filepath.Join(dir, "installed") // written last: a copy of the completed recipe
 	if have, err := os.ReadFile(done); err == nil && bytes.Equal(have, want) {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (i *installer) follow(ctx context.Context, r recipe) error {
 	return os.WriteFile(done, want, 0o644)
 }
 
-// packages installs Debian's packages whose programs are missing.
+// packages installs the missing Debian packages.
 func (i *installer) packages(ctx context.Context, missing []string) error {
 	if len(missing) == 0 {
 		return nil
@@ -206,7 +206,7 @@ func (i *installer) packages(ctx context.Context, missing []string) error {
 	return nil
 }
 
-// missingPackages are those without which a program below would not be found.
+// missingPackages returns the Debian packages whose programs are not found.
 func missingPackages() []string {
 	var missing []string
 	for _, p := range []struct{ program, pkg string }{
@@ -224,7 +224,7 @@ func missingPackages() []string {
 	return missing
 }
 
-// try runs a command until it succeeds, but not often; between two tries it waits, as a registry that is busy asks for.
+// runWithRetry runs a command with a limited number of retries, backing off in case the registry is busy.
 func (i *installer) try(ctx context.Context, command ...string) error {
 	for attempt := 1; ; attempt++ {
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
@@ -246,7 +246,7 @@ func (i *installer) try(ctx context.Context, command ...string) error {
 	}
 }
 
-// Version is the one of Apache Kafka or Apache RocketMQ that a recipe installs.
+// Version returns the Apache Kafka or Apache RocketMQ version that a recipe installs.
 func Version(recipe string) string {
 	text, err := recipes.ReadFile("recipes/" + recipe + "/pom.xml")
 	if err != nil {

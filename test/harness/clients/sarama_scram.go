@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// SaramaSCRAM is what sarama's users bring for SCRAM. franz-go's does here.
+// SaramaSCRAM implements sarama's SCRAM client interface with franz-go's SCRAM.
 type SaramaSCRAM struct {
 	Mechanism string
 	session   sasl.Session
@@ -15,7 +15,7 @@ type SaramaSCRAM struct {
 	done      bool
 }
 
-// Begin begins a login.
+// Begin starts the authentication exchange.
 func (c *SaramaSCRAM) Begin(user, password, _ string) (err error) {
 	m := scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
 	if c.Mechanism == "SCRAM-SHA-512" {
@@ -25,7 +25,7 @@ func (c *SaramaSCRAM) Begin(user, password, _ string) (err error) {
 	return err
 }
 
-// Step answers a message of the broker.
+// Step responds to a server challenge.
 func (c *SaramaSCRAM) Step(challenge string) (string, error) {
 	if c.first != nil {
 		first := c.first
@@ -37,5 +37,5 @@ func (c *SaramaSCRAM) Step(challenge string) (string, error) {
 	return string(next), err
 }
 
-// Done says that the login has ended.
+// Done reports whether the exchange is complete.
 func (c *SaramaSCRAM) Done() bool { return c.done }

@@ -1,5 +1,5 @@
-// Package embedded runs a broker inside of a test's process, for clients that need no process of the binary. It takes any of package
-// broker's options, where package duolog has those of an application's tests.
+// Package embedded runs a broker inside the test process, for tests that do not need the binary. It accepts all options
+// of package broker, whereas package duolog only exposes those for application tests.
 //
 //	b := embedded.Open(t, broker.Options{Partitions: 4})
 //	… b.Kafka, b.NameServer …
@@ -20,29 +20,30 @@ import (
 )
 
 const (
-	// patience ends a start that hangs. A busy machine is slow.
+	// timeout aborts a hung startup. It is generous for busy machines.
 	patience = 5 * time.Minute
 
-	memorySegment = 16 << 20 // a file's memory is taken when it is made
+	memorySegment = 16 << 20 // in-memory files are allocated in full on creation
 )
 
-// protocols are served in this order of ports. A broker also takes the port two below RocketMQ's, or one of those behind it, for old
-// clients; spare ports keep these off other brokers'.
+// protocols lists the protocols in port order. For old clients, a broker also binds the RocketMQ port minus two, or one
+// of the following ports; spare ports prevent collisions with other brokers.
 var protocols = []broker.Protocol{broker.Kafka, broker.NameServer, broker.HTTP, broker.GRPC, broker.RocketMQ}
 
 const spare = 6
 
-// Broker is one that runs until its test ends.
+// Broker is an embedded broker that runs until its test ends.
 type Broker struct {
-	Kafka, RocketMQ, NameServer, GRPC, HTTP string // bound addresses, which stay over a restart
+	Kafka, RocketMQ, NameServer, GRPC, HTTP string // bound addresses, stable across restarts
 
 	t       testing.TB
 	options broker.Options
 	node    *broker.Broker
 }
 
-// Open runs a broker with all protocols on ports of 127.0.0.1 that nobody else has. Without a directory or a file system it keeps
-// everything in memory, and without a logger it logs nothing. Listeners are further ones; Address tells where they are.
+// Open runs a broker with all protocols on free ports of 127.0.0.1. Without a directory or file system it stores data
+// in memory, and without a logger it discards logs. o.Listeners are additional listeners; Address returns their
+// addresses.
 func Open(t testing.TB, o broker.Options) *Broker {
 	t.Helper()
 	if o.FS == nil && o.DataDir == "" {
@@ -70,7 +71,7 @@ func Open(t testing.TB, o broker.Options) *Broker {
 	return b
 }
 
-// Address is where a listener is bound.
+// Address returns the bound address of a listener.
 func (b *Broker) Address(listener string) string {
 	for _, a := range b.node.Addresses() {
 		if a.Name == listener {
@@ -97,7 +98,7 @@ func (b *Broker) close() {
 	}
 }
 
-// Restart ends the broker in good order and opens it anew with what it has stored.
+// Restart shuts the broker down gracefully and reopens it with its stored data.
 func (b *Broker) Restart() {
 	b.t.Helper()
 	b.close()

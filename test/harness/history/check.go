@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// Options bound what a check takes.
+// Options limits the resources of a check.
 type Options struct {
-	Facts int    // about records that are kept in memory, 40 bytes each. Default a million
-	Dir   string // for the others. Default the system's temporary directory
+	Facts int    // maximum record facts in memory, 40 bytes each; default one million
+	Dir   string // directory for spilled facts; default the system's temporary directory
 }
 
-// CheckFiles is Check for logs that lie in files.
+// CheckFiles runs Check on log files.
 func CheckFiles(o Options, files ...string) (*Report, error) {
 	var logs []Source
 	for _, name := range files {
@@ -20,14 +20,14 @@ func CheckFiles(o Options, files ...string) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer func() { _ = file.Close() }() // it was only read
+		defer func() { _ = file.Close() }() // read-only
 		logs = append(logs, Source{name, file})
 	}
 	return Check(o, logs...)
 }
 
-// Check judges the history that the logs make together. An error means that it could not be read; what it says of the cluster
-// stands in the report.
+// Check checks the merged history of the logs. An error means that the history is unreadable; violations are in the
+// report.
 func Check(o Options, logs ...Source) (*Report, error) {
 	if o.Facts <= 0 {
 		o.Facts = 1 << 20
@@ -50,10 +50,10 @@ func Check(o Options, logs ...Source) (*Report, error) {
 	return c.report, nil
 }
 
-// name stands for a string of the history.
+// name is an interned string.
 type name uint32
 
-// names gives each string a number.
+// names interns strings.
 type names struct {
 	numbers map[string]name
 	strings []string
@@ -72,8 +72,8 @@ func (n *names) of(s string) name {
 	return number
 }
 
-// checker follows a history. What can be judged from what happened so far is judged at once; what is said of single records is
-// gathered and compared in the end.
+// checker processes a history. Rules that depend only on earlier events are checked immediately. Facts about individual
+// records are collected and compared at the end.
 type checker struct {
 	report *Report
 	facts  sorter
@@ -83,8 +83,8 @@ type checker struct {
 	promises map[name]promises // by client
 	member   map[name]name     // the group of a client
 	sessions map[pair]*session // by client and queue
-	known    map[name]int64    // the least that a queue's end is, from what clients have seen
-	looks    map[pair]int64    // known when a client asked for a queue's end
+	known    map[name]int64    // lower bound of each queue's end offset, as observed by clients
+	looks    map[pair]int64    // value of known when a client queried the end offset
 	offsets  map[pair]*groupOffsets
 	asks     map[triple]asked
 	audits   map[name]*audit // by queue
@@ -100,7 +100,7 @@ type (
 
 type promises struct{ once, ordered, counted, transactional bool }
 
-// audit is what the audit has seen of a queue.
+// audit is the offset range that the audit read from a queue.
 type audit struct{ first, next int64 }
 
 func newChecker(o Options) *checker {
@@ -116,7 +116,7 @@ func newChecker(o Options) *checker {
 
 func (c *checker) queue(q Queue) name { return c.queues.of(q.Topic + "/" + q.Name) }
 
-// follow takes the next event.
+// process handles the next event.
 func (c *checker) follow(e *Event) error {
 	client := c.clients.of(e.Client)
 	if c.promises[client].transactional && !slices.Contains([]Verb{Is, Look, End, Note}, e.Verb) {
@@ -145,13 +145,13 @@ func (c *checker) follow(e *Event) error {
 	case Damaged:
 		c.report.breach(ruleDamaged, e.Time, "%v at %v offset %d", e.Record, e.Queue, e.Offset)
 	case Begin, Try, Done:
-		return fmt.Errorf("%s does not promise to be transactional", e.Client)
+		return fmt.Errorf("client %s is not declared transactional", e.Client)
 	case Note:
 	}
 	return nil
 }
 
-// produced takes what a producer says.
+// produced handles a producer event.
 func (c *checker) produced(e *Event) error {
 	f := fact{producer: c.clients.of(e.Record.Producer), number: e.Record.Number}
 	switch e.Verb {
@@ -175,21 +175,21 @@ func (c *checker) produced(e *Event) error {
 	return c.facts.add(f)
 }
 
-// saw notes that a queue has a record at an offset.
+// observe notes that a queue has a record at an offset.
 func (c *checker) saw(queue name, offset int64) {
 	c.known[queue] = max(c.known[queue], offset+1)
 }
 
-// end judges where a queue is said to end.
+// end checks a reported end offset.
 func (c *checker) end(client, queue name, e *Event) {
 	if least, asked := c.looks[pair{client, queue}]; asked && e.Offset < least {
-		c.report.breach(ruleStale, e.Time, "%v ended at %d, though it was known to reach %d before %s asked", e.Queue, e.Offset, least, e.Client)
+		c.report.breach(ruleStale, e.Time, "%v ended at %d, though it was known to reach %d before the query by %s", e.Queue, e.Offset, least, e.Client)
 	}
 	delete(c.looks, pair{client, queue})
 	c.known[queue] = max(c.known[queue], e.Offset)
 }
 
-// found takes a record of the audit.
+// found handles a record read by the audit.
 func (c *checker) found(queue name, e *Event) error {
 	c.report.Found++
 	a := c.audits[queue]
@@ -219,7 +219,7 @@ func (c *checker) found(queue name, e *Event) error {
 	return c.facts.add(fact{producer: producer, number: e.Record.Number, aspect: wasFound, queue: queue, offset: e.Offset, time: e.Time})
 }
 
-// finish judges what only the end shows.
+// finish runs the checks that need the complete history.
 func (c *checker) finish() {
 	c.transactions.finish()
 	for queue, a := range c.audits {

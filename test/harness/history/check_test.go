@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// script turns events without times into a log: the line's number is the time.
+// script turns events without timestamps into a log, using line numbers as times.
 func script(text string) Source {
 	var log strings.Builder
 	at := 0
@@ -23,7 +23,7 @@ func script(text string) Source {
 	return Source{"script", strings.NewReader(log.String())}
 }
 
-// good is a history of everything that may happen, with one line for each.
+// good is a valid history that covers every event type.
 const good = `
 	a is once,ordered
 	a send a/1
@@ -87,7 +87,7 @@ func TestGoodHistories(t *testing.T) {
 	}
 }
 
-// badHistory is one that breaks a rule, with the sentence that says so.
+// badHistory is a history that violates a rule, with the expected message.
 type badHistory struct{ rule, text, want string }
 
 func TestBadHistories(t *testing.T) {
@@ -98,29 +98,29 @@ func TestBadHistories(t *testing.T) {
 		{"dense", "z found t 0 1 -\nz found t 0 1 -", "t/0 has nothing from offset 2 to 1"},
 		{"dense", "p look t 0\np end t 0 2\nz found t 0 0 -", "t/0 ends at 1, though it was known to reach 2"},
 		{"dense", "c start t 0 0\nc read t 0 1 -\nz found t 0 0 -\nz found t 0 1 -", "c read t/0 at 1, where 0 was next"},
-		{"lost", "a send a/1\na ack a/1 t 1 0\nz found t 0 0 -", "a/1 was acknowledged at t/1 offset 0, and is nowhere"},
+		{"lost", "a send a/1\na ack a/1 t 1 0\nz found t 0 0 -", "a/1 was acknowledged at t/1 offset 0, and is missing"},
 		{"lost", "a send a/1\na ack a/1 t 0 1\nz found t 0 0 a/1\nz found t 0 1 -", "a/1 was acknowledged at t/0 offset 1, and is at t/0 offset 0"},
-		{"lost", "a send a/1\na ack a/1 - - -", "a/1 was acknowledged and is nowhere"},
+		{"lost", "a send a/1\na ack a/1 - - -", "a/1 was acknowledged and is missing"},
 		{"lost", "a send a/1\na ack a/1 t e:0 0\na send a/2\na ack a/2 t e:0 1\nz found t 0 0 a/1\nz found t 1 1 a/2\nz found t 0 1 -",
 			"a/2 was acknowledged at t/e:0 offset 1, and is at t/1 offset 1"},
 		{"repeated", "a is once\na send a/1\nz found t 0 0 a/1\nz found t 1 0 a/1", "a/1 is there 2 times, and is at t/0 offset 0 and t/1 offset 0"},
 		{"repeated", "a is counted\na send a/1\nz found t 0 0 a/1\nz found t 0 1 a/1", "a/1 is there 2 times, and is at t/0 offset 0 and t/0 offset 1"},
 		{"invented", "z found t 0 0 a/1", "a/1 was never sent, and is at t/0 offset 0"},
-		{"changed", "a send a/1\na send a/2\nc read t 0 0 a/1\nz found t 0 0 a/2", "a/1 was read at t/0 offset 0, and is nowhere"},
+		{"changed", "a send a/1\na send a/2\nc read t 0 0 a/1\nz found t 0 0 a/2", "a/1 was read at t/0 offset 0, and is missing"},
 		{"damaged", "z damaged t 0 0 a/1", "a/1 at t/0 offset 0"},
 		{"order", "a is ordered\na send a/1\na send a/2\nz found t 0 0 a/2\nz found t 0 1 a/1", "a/1 at offset 1 of t/0 comes after number 2"},
-		{"stale", "a send a/1\na ack a/1 t 0 0\np look t 0\np end t 0 0\nz found t 0 0 a/1", "t/0 ended at 0, though it was known to reach 1 before p asked"},
-		{"stale", "p look t 0\np end t 0 1\np look t 0\np end t 0 0\nz found t 0 0 -", "t/0 ended at 0, though it was known to reach 1 before p asked"},
+		{"stale", "a send a/1\na ack a/1 t 0 0\np look t 0\np end t 0 0\nz found t 0 0 a/1", "t/0 ended at 0, though it was known to reach 1 before the query by p"},
+		{"stale", "p look t 0\np end t 0 1\np look t 0\np end t 0 0\nz found t 0 0 -", "t/0 ended at 0, though it was known to reach 1 before the query by p"},
 		{"committed", "a commit g t 0 5\na committed g t 0 5\np ask g t 0\np told g t 0 4", "group g was at 4 on t/0, after 5 had been committed"},
 		{"committed", "a commit g t 0 5\na committed g t 0 5\np ask g t 0\np told g t 0 -1", "group g was at -1 on t/0, after 5 had been committed"},
-		{"committed", "a commit g t 0 5\np ask g t 0\np told g t 0 6", "group g was at 6 on t/0, and nobody ever committed more than 5"},
+		{"committed", "a commit g t 0 5\np ask g t 0\np told g t 0 6", "group g was at 6 on t/0, but the highest commit was 5"},
 		{"committed", "c join g\nc read t 0 0 -\nc commit g t 0 1\nc committed g t 0 1\nc start t 0 -\nc read t 0 0 -\nz found t 0 0 -",
 			"c began to read t/0 at 0, though its group had committed 1 before"},
 		{"skipped", "c join g\nc read t 0 0 -\nc commit g t 0 2\nz found t 0 0 -", "c commits 2 for group g on t/0, which has got offsets below 1 only"},
 		{"skipped", "c join g\nc read t 0 0 -\nc read t 0 2 -\nz found t 0 0 -\nz found t 0 1 -\nz found t 0 2 -", "group g never got offsets 1 to 1 of t/0"},
 		{"skipped", "c join g\nc read t 0 1 -\nz found t 0 0 -\nz found t 0 1 -", "group g never got offsets 0 to 0 of t/0"},
 		{"again", "c is once\nc join g\nd join g\nd read t 0 0 -\nc read t 0 0 -\nz found t 0 0 -", "c read t/0 at 0, which its group had got before"},
-		{"early", "a send a/1 3\nc read t 0 0 a/1\nz found t 0 0 a/1", "a/1 was seen 1ns before its time"},
+		{"early", "a send a/1 3\nc read t 0 0 a/1\nz found t 0 0 a/1", "a/1 was seen 1ns before its due time"},
 		{"withdrawn", "a send a/1\na withdraw a/1\nz found t 0 0 a/1", "a/1 was seen at t/0 offset 0"},
 	}, badTransactions...) {
 		bitten[c.rule] = true
@@ -140,7 +140,7 @@ func TestBadHistories(t *testing.T) {
 	}
 }
 
-// TestEveryRuleBites takes the good history apart: each rule must find what breaks it, and nothing else.
+// TestEveryRuleDetectsViolation mutates the good history. Each mutation must violate exactly the expected rule.
 func TestEveryRuleBites(t *testing.T) {
 	for _, c := range []struct{ rule, old, new string }{
 		{"dense", "z found t 0 5 -", "z found t 0 6 -"},
@@ -168,7 +168,7 @@ func TestEveryRuleBites(t *testing.T) {
 	}
 }
 
-// TestLongHistory is judged the same whether it fits into memory or not, in one log or in several.
+// TestLongHistory checks that the result is the same with and without spilling, for one log or several.
 func TestLongHistory(t *testing.T) {
 	const records = 5000
 	var producers, audit bytes.Buffer
@@ -195,7 +195,7 @@ func TestLongHistory(t *testing.T) {
 		}
 		all = append(all, fmt.Sprint(report.Breaches))
 	}
-	want := "[lost: a/4321 was acknowledged at t/0 offset 4321, and is nowhere]"
+	want := "[lost: a/4321 was acknowledged at t/0 offset 4321, and is missing]"
 	if all[0] != want || all[1] != want {
 		t.Errorf("got %q, want twice %s", all, want)
 	}
@@ -225,14 +225,14 @@ func TestLogIsReadAsWritten(t *testing.T) {
 
 func TestBrokenLogs(t *testing.T) {
 	for text, want := range map[string]string{
-		"1 a send":                 "x: line 1: the line ends too early",
-		"1 a sends a/1":            `x: line 1: "sends" is no verb`,
-		"1 a send 7":               `x: line 1: "7" is no record: PRODUCER/NUMBER`,
-		"1 a send a/b":             `x: line 1: "a/b" is no record: its number is none`,
-		"1 a send a/1 now":         `x: line 1: "now" is no number`,
-		"1 a send a/1 2 3":         `x: line 1: "3" is too much`,
-		"2 a note\n1 a note":       "x: line 2: it happened before the line above",
-		"1 a is never":             `client a promises "never", which is no promise`,
+		"1 a send":                 "x: line 1: unexpected end of line",
+		"1 a sends a/1":            `x: line 1: "sends" is not a valid operation`,
+		"1 a send 7":               `x: line 1: "7" is not a record: want PRODUCER/NUMBER`,
+		"1 a send a/b":             `x: line 1: "a/b" has an invalid record number`,
+		"1 a send a/1 now":         `x: line 1: "now" is not a number`,
+		"1 a send a/1 2 3":         `x: line 1: "3" is unexpected trailing text`,
+		"2 a note\n1 a note":       "x: line 2: timestamp precedes the previous line",
+		"1 a is never":             `client a promises "never", which is not a known guarantee`,
 		strings.Repeat("1", 70000): "x: line 1: bufio.Scanner: token too long",
 	} {
 		if _, err := Check(Options{}, Source{"x", strings.NewReader(text)}); err == nil || err.Error() != want {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// promise takes what a client promises.
+// declare records a client's guarantees.
 func (c *checker) promise(client name, words string) error {
 	var p promises
 	for word := range strings.SplitSeq(words, ",") {
@@ -20,17 +20,17 @@ func (c *checker) promise(client name, words string) error {
 		case Transactional:
 			p.transactional = true
 		default:
-			return fmt.Errorf("client %s promises %q, which is no promise", c.clients.strings[client], word)
+			return fmt.Errorf("client %s promises %q, which is not a known guarantee", c.clients.strings[client], word)
 		}
 	}
 	c.promises[client] = p
 	return nil
 }
 
-// session is one client's reading of one queue since it last said where it starts.
+// session is one client's read state on one queue since its last start event.
 type session struct {
-	next  int64 // None: wherever the group has arrived
-	least int64 // what the group had committed when the session began, if next is None
+	next  int64 // None means the group's committed offset
+	least int64 // the group's committed offset at session start, if next is None
 	was   *groupOffsets
 	reset int // was.resets at that time
 }
@@ -44,7 +44,7 @@ func (c *checker) start(client, queue name, offset int64) {
 	c.sessions[pair{client, queue}] = s
 }
 
-// read judges where a consumer reads. One that has not said where it starts may read in any order.
+// read checks a consumer's read offset. A consumer without a start event may read in any order.
 func (c *checker) read(client, queue name, e *Event) error {
 	c.report.Read++
 	if s := c.sessions[pair{client, queue}]; s != nil {
@@ -71,14 +71,14 @@ func (c *checker) read(client, queue name, e *Event) error {
 		queue: queue, offset: e.Offset, time: e.Time})
 }
 
-// groupOffsets is what is known of the offsets that a group commits for one queue.
+// groupOffsets tracks a group's offset commits for one queue.
 type groupOffsets struct {
-	settled int64          // the last commit that was answered; None before
-	highest int64          // that was ever committed, answered or not
-	open    map[int64]bool // commits without an answer: they may take effect at any time, even late
-	resets  int            // how often a client committed less than was settled
+	settled int64          // last acknowledged commit, or None
+	highest int64          // highest commit, acknowledged or not
+	open    map[int64]bool // unacknowledged commits, which may take effect at any later time
+	resets  int            // number of commits below the acknowledged offset
 
-	delivered spans // what members of the group got; they read from offset 0 on
+	delivered spans // offsets delivered to members, which start at offset 0
 }
 
 func (c *checker) offsetsOf(group, queue name) *groupOffsets {
@@ -91,18 +91,19 @@ func (c *checker) offsetsOf(group, queue name) *groupOffsets {
 	return p
 }
 
-// explains says whether a group may be told an offset below what was settled when it asked.
+// allows reports whether an offset fetch may return offset, given the acknowledged commit and reset count at request
+// time.
 func (p *groupOffsets) explains(offset, settled int64, resets int) bool {
 	return offset >= settled || p.open[offset] || p.resets != resets
 }
 
-// asked is what a group had committed when a client asked for it.
+// offsetQuery is a group's commit state at the time of an offset fetch.
 type asked struct {
 	settled int64
 	resets  int
 }
 
-// committed takes commits of offsets and questions for them.
+// committed handles offset commit and offset fetch events.
 func (c *checker) committed(client, group, queue name, e *Event) {
 	p, question := c.offsetsOf(group, queue), triple{client, group, queue}
 	switch e.Verb {
@@ -129,18 +130,18 @@ func (c *checker) committed(client, group, queue name, e *Event) {
 		case is && !p.explains(e.Offset, before.settled, before.resets):
 			c.report.breach(ruleCommitted, e.Time, "group %s was at %d on %v, after %d had been committed", e.Group, e.Offset, e.Queue, before.settled)
 		case e.Offset > p.highest:
-			c.report.breach(ruleCommitted, e.Time, "group %s was at %d on %v, and nobody ever committed more than %d", e.Group, e.Offset, e.Queue, p.highest)
+			c.report.breach(ruleCommitted, e.Time, "group %s was at %d on %v, but the highest commit was %d", e.Group, e.Offset, e.Queue, p.highest)
 		}
 	}
 }
 
-// span is a run of offsets: from ≤ offset < to.
+// span is an offset range: from ≤ offset < to.
 type span struct{ from, to int64 }
 
-// spans are runs of offsets in order that do not touch.
+// spans is a sorted list of non-adjacent offset ranges.
 type spans []span
 
-// add says whether the offset is a new one.
+// add inserts an offset and reports whether it is new.
 func (s *spans) add(offset int64) bool {
 	at, inside := slices.BinarySearchFunc(*s, offset, func(r span, o int64) int {
 		switch {
@@ -170,7 +171,7 @@ func (s *spans) add(offset int64) bool {
 	return true
 }
 
-// reach is the first offset from 0 on that is missing.
+// reach returns the first missing offset, starting at 0.
 func (s spans) reach() int64 {
 	if len(s) == 0 || s[0].from > 0 {
 		return 0
@@ -180,7 +181,7 @@ func (s spans) reach() int64 {
 
 func (s spans) covers(end int64) bool { return s.reach() >= end }
 
-// hole is the first one, nil if there is none.
+// hole returns the first gap, or nil.
 func (s spans) hole() *span {
 	switch {
 	case len(s) > 0 && s[0].from > 0:

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Verb says what happened. The package comment lists them.
+// Op is the type of an event. The package comment lists them.
 type Verb string
 
-// The verbs.
+// Event types.
 const (
 	Is        Verb = "is"
 	Send      Verb = "send"
@@ -34,7 +34,7 @@ const (
 	Note      Verb = "note"
 )
 
-// Promises of clients.
+// Client guarantees.
 const (
 	Once    = "once"
 	Ordered = "ordered"
@@ -43,7 +43,7 @@ const (
 	Transactional = "transactional"
 )
 
-// Record names a record: who sent it, and its number. The zero value is a record that no client has sent.
+// Record identifies a record by producer and sequence number. The zero value denotes a record that no client sent.
 type Record struct {
 	Producer string
 	Number   uint64
@@ -56,46 +56,47 @@ func (r Record) String() string {
 	return r.Producer + "/" + strconv.FormatUint(r.Number, 10)
 }
 
-// ParseRecord reads what String wrote.
+// ParseRecord parses the output of String.
 func ParseRecord(s string) (Record, error) {
 	if s == "-" {
 		return Record{}, nil
 	}
 	slash := strings.LastIndexByte(s, '/')
 	if slash < 1 {
-		return Record{}, fmt.Errorf("%q is no record: PRODUCER/NUMBER", s)
+		return Record{}, fmt.Errorf("%q is not a record: want PRODUCER/NUMBER", s)
 	}
 	n, err := strconv.ParseUint(s[slash+1:], 10, 64)
 	if err != nil {
-		return Record{}, fmt.Errorf("%q is no record: its number is none", s)
+		return Record{}, fmt.Errorf("%q has an invalid record number", s)
 	}
 	return Record{s[:slash], n}, nil
 }
 
-// Queue is a partition, by the name that a client has for it.
+// Queue is a partition as named by a client.
 type Queue struct{ Topic, Name string }
 
 func (q Queue) String() string { return q.Topic + "/" + q.Name }
 
-// None stands for an offset that is not told.
+// None is an unspecified offset.
 const None int64 = -1
 
-// Event is one line of a log. Which fields count follows from the verb.
+// Event is one line of a log. Op determines which fields are set.
 type Event struct {
 	Time   int64 // nanoseconds since 1970
 	Client string
 	Verb   Verb
 	Record Record
-	Due    int64 // of Send; 0: at once
+	Due    int64 // for Send; 0 means immediately
 	Group  string
 	Queue  Queue
-	Offset int64  // None where it is not told
-	Words  string // promises, reasons, notes, how a transaction ends
+	Offset int64  // None if unspecified
+	Words  string // guarantees, failure reason, note or transaction outcome
 
 	Transaction string
 }
 
-// forms are the fields of each verb: r(ecord), d(ue, may be missing), g(roup), q(ueue), o(ffset), t(ransaction), w(ords, the rest).
+// forms lists the fields of each Op: r(ecord), d(ue, optional), g(roup), q(ueue), o(ffset), t(ransaction), w(ords, the
+// rest).
 var forms = map[Verb]string{
 	Is: "w", Send: "rd", Ack: "rqo", Withdraw: "r", Fail: "rw",
 	Join: "g", Start: "qo", Read: "qor",
@@ -145,7 +146,7 @@ func or(name string) string {
 	return name
 }
 
-var errShort = errors.New("the line ends too early")
+var errShort = errors.New("unexpected end of line")
 
 // parse reads a line.
 func parse(line string) (e Event, err error) {
@@ -164,14 +165,14 @@ func parse(line string) (e Event, err error) {
 		}
 		n, wrong := strconv.ParseInt(word, 10, 64)
 		if (wrong != nil || n < None) && err == nil {
-			err = fmt.Errorf("%q is no number", word)
+			err = fmt.Errorf("%q is not a number", word)
 		}
 		return n
 	}
 	e.Time, e.Client, e.Verb = number(), next(), Verb(next())
 	form, known := forms[e.Verb]
 	if !known && err == nil {
-		err = fmt.Errorf("%q is no verb", string(e.Verb))
+		err = fmt.Errorf("%q is not a valid operation", string(e.Verb))
 	}
 	for _, field := range form {
 		switch field {
@@ -197,7 +198,7 @@ func parse(line string) (e Event, err error) {
 		}
 	}
 	if err == nil && line != "" {
-		err = fmt.Errorf("%q is too much", line)
+		err = fmt.Errorf("%q is unexpected trailing text", line)
 	}
 	return e, err
 }

@@ -7,23 +7,22 @@ import (
 	"time"
 )
 
-// Log writes events in the order in which they happen. All methods may be called from any goroutine.
+// Log writes events in chronological order. It is safe for concurrent use.
 //
-// An event that was logged before another one began has happened before it: log a call before it is made, an answer after it
-// has come.
+// Log order implies happens-before, so log a request before sending it and a response after receiving it.
 type Log struct {
 	began time.Time // times follow its monotonic clock
 
 	mu   sync.Mutex // guards the rest
 	w    *bufio.Writer
 	line []byte
-	err  error // the first
+	err  error // first write error
 }
 
 // NewLog returns a log that is written to w.
 func NewLog(w io.Writer) *Log { return &Log{began: time.Now(), w: bufio.NewWriterSize(w, 64<<10)} }
 
-// Add logs an event at the present time, which it returns.
+// Add logs an event with the current time and returns that time.
 func (l *Log) Add(e Event) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,10 +34,10 @@ func (l *Log) Add(e Event) int64 {
 	return e.Time
 }
 
-// Now is the time as the log has it: it never goes back.
+// Now returns the log's monotonic time.
 func (l *Log) Now() int64 { return l.began.UnixNano() + int64(time.Since(l.began)) }
 
-// Flush writes what is buffered. It returns the first error of any write.
+// Flush writes buffered events. It returns the first error of any write.
 func (l *Log) Flush() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

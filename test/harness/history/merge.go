@@ -14,18 +14,18 @@ type Source struct {
 	io.Reader
 }
 
-// maxLine bounds a line of a log.
+// maxLine is the maximum length of a log line.
 const maxLine = 64 << 10
 
 // reader is a source with its next event.
 type reader struct {
 	name  string
 	lines *bufio.Scanner
-	at    int // line
+	at    int // line number
 	next  Event
 }
 
-// advance reads the next event; io.EOF says that there is none.
+// advance reads the next event, or returns io.EOF.
 func (r *reader) advance() error {
 	if !r.lines.Scan() {
 		if err := r.lines.Err(); err != nil {
@@ -36,7 +36,7 @@ func (r *reader) advance() error {
 	r.at++
 	e, err := parse(r.lines.Text())
 	if err == nil && e.Time < r.next.Time {
-		err = errors.New("it happened before the line above")
+		err = errors.New("timestamp precedes the previous line")
 	}
 	if err != nil {
 		return fmt.Errorf("%s: line %d: %w", r.name, r.at, err)
@@ -45,7 +45,7 @@ func (r *reader) advance() error {
 	return nil
 }
 
-// merge yields the events of all sources in the order of their times. After an error it ends.
+// merge yields the events of all sources in time order. It stops after an error.
 func merge(sources []Source) iter.Seq2[*Event, error] {
 	return func(yield func(*Event, error) bool) {
 		var open []*reader

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// record is what the history says of one record, while its facts are read in order.
+// record accumulates the sorted facts about one record.
 type record struct {
-	of        fact // whose producer and number are the record's
-	sent      int  // lines that say so
+	of        fact // identifies the record by producer and number
+	sent      int  // number of send events
 	due       int64
 	withdrawn bool
-	places    []place // the first where it was found
+	places    []place // first locations at which the audit found it
 	found     int
 }
 
@@ -21,10 +21,10 @@ type place struct {
 	offset int64
 }
 
-// maxPlaces bounds what is kept of a record that is everywhere.
+// maxLocations limits the locations kept for a heavily duplicated record.
 const maxPlaces = 16
 
-// judgeRecords compares, record by record, what was sent, acknowledged, read and found.
+// checkRecords compares the send, ack, read and audit facts of each record.
 func (c *checker) judgeRecords() error {
 	j := judge{checker: c, partitions: map[name]name{}}
 	var r record
@@ -47,7 +47,7 @@ func (c *checker) judgeRecords() error {
 	return nil
 }
 
-// judge knows the partitions of queues that RocketMQ clients call by a broker's name and a number.
+// recordChecker maps RocketMQ queue names (broker name and queue id) to partitions.
 type judge struct {
 	*checker
 	partitions map[name]name
@@ -55,7 +55,7 @@ type judge struct {
 
 func (j *judge) name(r *record) Record { return Record{j.clients.strings[r.of.producer], r.of.number} }
 
-// take adds a fact. All that was found of a record comes before what was acknowledged and read.
+// take adds a fact. A record's audit facts precede its ack and read facts.
 func (j *judge) take(r *record, f *fact) {
 	switch f.aspect {
 	case wasSent:
@@ -70,7 +70,7 @@ func (j *judge) take(r *record, f *fact) {
 	case wasAcked:
 		switch {
 		case f.offset == None && r.found == 0:
-			j.report.breach(ruleLost, 0, "%v was acknowledged and is nowhere", j.name(r))
+			j.report.breach(ruleLost, 0, "%v was acknowledged and is missing", j.name(r))
 		case f.offset != None && !j.isAt(r, f):
 			j.report.breach(ruleLost, 0, "%v was acknowledged at %s offset %d, %s", j.name(r), j.queues.strings[f.queue], f.offset, j.whereabouts(r))
 		}
@@ -82,21 +82,21 @@ func (j *judge) take(r *record, f *fact) {
 	}
 }
 
-// onTime judges that a record was seen.
+// onTime checks that a record was allowed to be visible when it was read.
 func (j *judge) onTime(r *record, f *fact) {
 	if f.time < r.due {
-		j.report.breach(ruleEarly, f.time, "%v was seen %v before its time", j.name(r), time.Duration(r.due-f.time))
+		j.report.breach(ruleEarly, f.time, "%v was seen %v before its due time", j.name(r), time.Duration(r.due-f.time))
 	}
 	if r.withdrawn {
 		j.report.breach(ruleWithdrawn, f.time, "%v was seen at %s offset %d", j.name(r), j.queues.strings[f.queue], f.offset)
 	}
 }
 
-// isAt says whether the audit found a record where somebody said that it is, or whether the audit began behind it.
+// isAt reports whether the audit found a record at the position in f, or started after that position.
 func (j *judge) isAt(r *record, f *fact) bool {
 	audited := j.audits[f.queue]
 	if audited != nil && f.offset < audited.first {
-		return true // it may have lived as long as it should
+		return true // retention may have deleted it
 	}
 	for _, p := range r.places {
 		if p.offset != f.offset {
@@ -106,7 +106,7 @@ func (j *judge) isAt(r *record, f *fact) bool {
 		switch {
 		case p.queue == f.queue, known && partition == p.queue:
 			return true
-		case audited == nil && !known: // another name for a queue, which this record tells
+		case audited == nil && !known: // a queue alias, which this record resolves
 			j.partitions[f.queue] = p.queue
 			return true
 		}
@@ -116,7 +116,7 @@ func (j *judge) isAt(r *record, f *fact) bool {
 
 func (j *judge) whereabouts(r *record) string {
 	if len(r.places) == 0 {
-		return "and is nowhere"
+		return "and is missing"
 	}
 	var all []string
 	for _, p := range r.places {
@@ -125,7 +125,7 @@ func (j *judge) whereabouts(r *record) string {
 	return "and is at " + strings.Join(all, " and ")
 }
 
-// conclude judges a record when everything is known of it.
+// conclude checks a record once all its facts are known.
 func (j *judge) conclude(r *record) {
 	if r.sent == 0 {
 		j.report.breach(ruleInvented, 0, "%v was never sent, %s", j.name(r), j.whereabouts(r))

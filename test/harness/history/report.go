@@ -6,44 +6,44 @@ import (
 	"time"
 )
 
-// Rule is something that a cluster has to keep.
+// Rule is an invariant that a cluster must satisfy.
 type Rule struct{ Name, Meaning string }
 
 // The rules.
 var (
 	ruleDense     = Rule{"dense", "a queue has every offset from its first to its end, and a reader gets them in order"}
-	ruleLost      = Rule{"lost", "an acknowledged record is where the cluster said that it is"}
-	ruleRepeated  = Rule{"repeated", "a record of a producer that promises \"once\" is there once, acknowledged or not, and one that is \"counted\" no more often than it was sent"}
-	ruleInvented  = Rule{"invented", "every record was sent by somebody"}
-	ruleChanged   = Rule{"changed", "a record that was read stays where it is"}
-	ruleDamaged   = Rule{"damaged", "a record is what was sent"}
-	ruleOrder     = Rule{"order", "records of a producer that promises \"ordered\" are in the order in which they were sent"}
-	ruleStale     = Rule{"stale", "a queue does not end before what was acknowledged, read or told before the question"}
-	ruleCommitted = Rule{"committed", "a group's committed offset is what was committed last, and goes back only when a client commits less"}
+	ruleLost      = Rule{"lost", "an acknowledged record is stored at its acknowledged position"}
+	ruleRepeated  = Rule{"repeated", "a record of a \"once\" producer is never duplicated, acknowledged or not, and a record of a \"counted\" producer is stored at most as often as it was sent"}
+	ruleInvented  = Rule{"invented", "every record was sent by a producer"}
+	ruleChanged   = Rule{"changed", "a record keeps the position at which it was read"}
+	ruleDamaged   = Rule{"damaged", "a record's content equals the content sent"}
+	ruleOrder     = Rule{"order", "records of an \"ordered\" producer are stored in send order"}
+	ruleStale     = Rule{"stale", "an end offset is not below any offset acknowledged, read or reported before the query"}
+	ruleCommitted = Rule{"committed", "a group's committed offset is its latest commit, and decreases only when a client commits a lower offset"}
 	ruleSkipped   = Rule{"skipped", "a group gets every record below its committed offset"}
-	ruleAgain     = Rule{"again", "a group whose members promise \"once\" gets no record twice"}
-	ruleEarly     = Rule{"early", "a delayed record is not seen before its time"}
+	ruleAgain     = Rule{"again", "a group of \"once\" members receives no record twice"}
+	ruleEarly     = Rule{"early", "a delayed record is not visible before its due time"}
 	ruleWithdrawn = Rule{"withdrawn", "a record that was rolled back is never seen"}
 
-	ruleUncommitted = Rule{"uncommitted", "who reads what is committed gets no record of a transaction that is aborted, or that nobody has asked to commit yet"}
+	ruleUncommitted = Rule{"uncommitted", "a read_committed consumer receives no record of an aborted or open transaction"}
 	rulePartial     = Rule{"partial", "a transaction has all its records and offsets, or none of them"}
-	rulePassed      = Rule{"passed", "who reads what is committed passes over no committed record"}
-	ruleBack        = Rule{"back", "who reads what is committed does not go back"}
+	rulePassed      = Rule{"passed", "a read_committed consumer skips no committed record"}
+	ruleBack        = Rule{"back", "a read_committed consumer's position never decreases"}
 )
 
-// Rules are all of them, in the order of reports.
+// Rules lists all rules in report order.
 var Rules = []Rule{
 	ruleDense, ruleLost, ruleRepeated, ruleInvented, ruleChanged, ruleDamaged, ruleOrder, ruleStale, ruleCommitted, ruleSkipped,
 	ruleAgain, ruleEarly, ruleWithdrawn, ruleUncommitted, rulePartial, rulePassed, ruleBack,
 }
 
-// maxExamples is how many breaches of a rule are told in words.
+// maxExamples is the maximum number of violations described per rule.
 const maxExamples = 10
 
-// Breach is one proof that the cluster broke a rule.
+// Violation is one violation of a rule.
 type Breach struct {
 	Rule string
-	Time int64 // when it was seen; 0: in the end
+	Time int64 // detection time; 0 for the final checks
 	Text string
 }
 
@@ -54,17 +54,17 @@ func (b Breach) String() string {
 	return fmt.Sprintf("%s: %s: %s", b.Rule, time.Unix(0, b.Time).UTC().Format("15:04:05.000"), b.Text)
 }
 
-// Report is what a history came to.
+// Report is the result of a check.
 type Report struct {
-	Sent, Acked, Failed, Withdrawn int64 // records of producers
-	Unanswered                     int64 // sent, and nothing heard of it
-	Read                           int64 // by consumers, again and again perhaps
-	Found                          int64 // in the end
+	Sent, Acked, Failed, Withdrawn int64 // produced records
+	Unanswered                     int64 // sent without a response
+	Read                           int64 // by consumers, including redeliveries
+	Found                          int64 // by the audit
 
-	Committed, Aborted, Undecided int64 // transactions; nobody got an answer about the last
+	Committed, Aborted, Undecided int64 // transactions; Undecided ones got no response
 
-	Breaches []Breach       // the first of each rule
-	Counts   map[string]int // of all breaches, by rule
+	Breaches []Breach       // first violations of each rule
+	Counts   map[string]int // total violations by rule
 }
 
 func (r *Report) breach(rule Rule, at int64, format string, args ...any) {
@@ -73,15 +73,15 @@ func (r *Report) breach(rule Rule, at int64, format string, args ...any) {
 	}
 }
 
-// OK says that the history can be explained.
+// OK reports whether the history has no violations.
 func (r *Report) OK() bool { return len(r.Breaches) == 0 }
 
-// Print writes the report for people.
+// Print writes a human-readable report.
 func (r *Report) Print(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "%d records sent: %d acknowledged, %d failed, %d rolled back, %d without an answer; %d reads; %d records found in the end\n",
+	_, err := fmt.Fprintf(w, "%d records sent: %d acknowledged, %d failed, %d rolled back, %d without a response; %d reads; %d records found by the audit\n",
 		r.Sent, r.Acked, r.Failed, r.Withdrawn, r.Unanswered, r.Read, r.Found)
 	if all := r.Committed + r.Aborted + r.Undecided; all > 0 && err == nil {
-		_, err = fmt.Fprintf(w, "%d transactions: %d committed, %d aborted, %d without an answer\n", all, r.Committed, r.Aborted, r.Undecided)
+		_, err = fmt.Fprintf(w, "%d transactions: %d committed, %d aborted, %d without a response\n", all, r.Committed, r.Aborted, r.Undecided)
 	}
 	for _, b := range r.Breaches {
 		if err == nil {
@@ -94,7 +94,7 @@ func (r *Report) Print(w io.Writer) error {
 		}
 	}
 	if r.OK() && err == nil {
-		_, err = fmt.Fprintln(w, "OK  every answer can be explained")
+		_, err = fmt.Fprintln(w, "OK  no violations")
 	}
 	return err
 }

@@ -12,18 +12,18 @@ import (
 	"slices"
 )
 
-// aspect is what a fact says about its record. Their order is the order in which facts are judged.
+// factKind is the type of a fact. A record's facts are checked in this order.
 type aspect uint8
 
 const (
-	wasSent aspect = iota // time is when it is due
+	wasSent aspect = iota // time is the due time
 	wasWithdrawn
 	wasFound
 	wasAcked
 	wasRead
 )
 
-// fact is one thing that the history says about a record.
+// fact is one observation of a record.
 type fact struct {
 	producer name
 	number   uint64
@@ -38,7 +38,7 @@ func (f *fact) compare(g *fact) int {
 		cmp.Compare(f.queue, g.queue), cmp.Compare(f.offset, g.offset))
 }
 
-// factBytes is a fact on disk.
+// factBytes is the encoded size of a fact.
 const factBytes = 4 + 8 + 1 + 4 + 8 + 8
 
 func (f *fact) encode(b *[factBytes]byte) {
@@ -58,12 +58,12 @@ func (f *fact) decode(b *[factBytes]byte) {
 	}
 }
 
-// sorter brings any number of facts in order. It keeps limit of them in memory and the rest in files.
+// sorter is an external sorter of facts. It keeps up to limit facts in memory and spills the rest to files.
 type sorter struct {
 	limit int
 	dir   string
 	facts []fact
-	runs  []*os.File // each sorted; their names are gone already
+	runs  []*os.File // sorted, already unlinked
 }
 
 func (s *sorter) add(f fact) error {
@@ -74,7 +74,7 @@ func (s *sorter) add(f fact) error {
 	return s.spill()
 }
 
-// spill writes what is in memory to a file of its own.
+// spill writes the in-memory facts to a new file.
 func (s *sorter) spill() error {
 	file, err := os.CreateTemp(s.dir, "history-")
 	if err != nil {
@@ -116,7 +116,7 @@ func (r *run) advance() error {
 	return nil
 }
 
-// sorted yields all facts in order. After an error it ends.
+// sorted yields all facts in order. It stops after an error.
 func (s *sorter) sorted() iter.Seq2[fact, error] {
 	return func(yield func(fact, error) bool) {
 		slices.SortFunc(s.facts, func(f, g fact) int { return f.compare(&g) })
@@ -131,7 +131,7 @@ func (s *sorter) sorted() iter.Seq2[fact, error] {
 		}
 		rest := s.facts
 		for len(open) > 0 || len(rest) > 0 {
-			first := -1 // of the files; -1: what is in memory
+			first := -1 // file index; -1 for the in-memory facts
 			var next *fact
 			if len(rest) > 0 {
 				next = &rest[0]
@@ -158,6 +158,6 @@ func (s *sorter) sorted() iter.Seq2[fact, error] {
 
 func (s *sorter) close() {
 	for _, file := range s.runs {
-		_ = file.Close() // it has no name and no use any more
+		_ = file.Close() // unlinked temporary file
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// Tally counts how often each record came to a reader, while it reads. Records are told apart by any text that is theirs. All methods
-// may be called from any goroutine.
+// Tally counts the deliveries of each record to a running consumer. Records are identified by any unique string. It is
+// safe for concurrent use.
 type Tally struct {
 	mu     sync.Mutex // guards the rest
 	times  map[string]int
@@ -17,10 +17,10 @@ type Tally struct {
 	change chan struct{} // closed and replaced when something changes
 }
 
-// NewTally has counted nothing.
+// NewTally returns an empty Tally.
 func NewTally() *Tally { return &Tally{times: map[string]int{}, change: make(chan struct{})} }
 
-// Got counts a record.
+// Got counts a delivery.
 func (t *Tally) Got(record string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -29,7 +29,7 @@ func (t *Tally) Got(record string) {
 	t.changed()
 }
 
-// Fail notes why there is no use in waiting for more. The first reason stays.
+// Fail makes Await return an error. The first error is kept.
 func (t *Tally) Fail(why error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -39,34 +39,34 @@ func (t *Tally) Fail(why error) {
 	t.changed()
 }
 
-// changed wakes those who wait. mu is held.
+// changed wakes waiters. The caller holds mu.
 func (t *Tally) changed() {
 	close(t.change)
 	t.change = make(chan struct{})
 }
 
-// Times is how often a record came.
+// Times returns a record's delivery count.
 func (t *Tally) Times(record string) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.times[record]
 }
 
-// Records is how many different ones came.
+// Records returns the number of distinct records received.
 func (t *Tally) Records() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.times)
 }
 
-// Again is how often a record came that had come before.
+// Again returns the number of duplicate deliveries.
 func (t *Tally) Again() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.all - len(t.times)
 }
 
-// Await waits until so many different records came.
+// Await waits until the given number of distinct records is received.
 func (t *Tally) Await(ctx context.Context, records int) error {
 	for {
 		t.mu.Lock()
@@ -83,7 +83,7 @@ func (t *Tally) Await(ctx context.Context, records int) error {
 	}
 }
 
-// Check says whether each of these records came so many times. Records tells whether others came, too.
+// Check verifies that each given record has the given delivery count. Use Records to detect additional records.
 func (t *Tally) Check(times int, records iter.Seq[string]) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,7 +98,7 @@ func (t *Tally) Check(times int, records iter.Seq[string]) error {
 	return nil
 }
 
-// Numbers are the records from one number up to another, which is the first that is none.
+// Numbers yields the records numbered from (inclusive) to to (exclusive).
 func Numbers(from, to int) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := from; i < to && yield(fmt.Sprint(i)); i++ {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestTally: a record that is missing, comes too often or was never wanted is found, and waiting ends with what is wrong.
+// TestTally checks that missing, duplicate and unexpected records are detected, and that Await returns the failure.
 func TestTally(t *testing.T) {
 	tally := NewTally()
 	for _, r := range []string{"0", "1", "2", "1"} {

@@ -2,35 +2,35 @@ package history
 
 import "fmt"
 
-// Histories of transactions are judged as those of list-append tests are: a queue is a list, its order is what the audit reads, and a
-// transaction depends on those whose records it has read. In the words of Adya, and of Jepsen's tests of such systems, these anomalies are found:
+// Transaction histories are checked like list-append tests: a queue is a list, the audit defines its order, and a
+// transaction depends on those whose records it read. In the terms of Adya and Jepsen, these anomalies are detected:
 //
-//   - aborted reads (G1a), and reads of what nobody has asked to commit yet. Transactions that have read each other's records (G1c) are among
-//     the latter: a log has all events in one order, and in a circle somebody must have read too early;
-//   - lost writes, duplicates, and transactions of which a part is missing, be it records or the offsets of a group;
+//   - aborted reads (G1a) and reads before the commit request. The latter include transactions that read each other's
+//     records (G1c): events are totally ordered, so a cycle implies a premature read;
+//   - lost writes, duplicates, and transactions that lack some of their records or group offsets;
 //   - inconsistent offsets, at which two readers get different records;
-//   - readers that pass over a committed record, which is what an intermediate read (G1b) comes to in a log, or whose position goes back;
-//   - records of one client in another order than it sent them.
+//   - readers that skip a committed record, which is the log equivalent of an intermediate read (G1b), or whose
+//     position decreases;
+//   - records of one client stored out of send order.
 //
-// Kafka allows others by its design. It ends a transaction by a marker in each partition, one after the other, and isolates no writes. So the
-// records of two transactions may lie in one order in one queue and in the other order in the next (G0), a reader may have one queue's part of a
-// transaction and not yet another's, and one that reads right after a commit may not have it yet. Therefore no dependency between writers, or
-// from a reader to a later writer, reaches from one queue to another.
+// Kafka permits other anomalies by design. It completes a transaction by writing a marker to each partition in turn,
+// and does not isolate writes. So two transactions may be ordered differently in two queues (G0), a reader may see a
+// transaction in one queue but not yet in another, and a read right after a commit may miss it. Therefore write-write
+// and read-write dependencies are not tracked across queues.
 
-// transactions follows the clients that promise "transactional". What it knows of each transaction stays in memory, about 100 bytes for
-// each of its records.
+// transactions checks the "transactional" clients. It keeps all transactions in memory, about 100 bytes per record.
 type transactions struct {
 	*checker
-	all    []transaction // in the order in which they began
+	all    []transaction // in begin order
 	named  map[string]int32
-	latest map[name]int32      // the one that a client began last
+	latest map[name]int32      // each client's latest transaction
 	logs   map[name]*txnLog    // by queue
-	next   map[pair]int64      // where a client reads on, by client and queue
-	passed []passage           // what readers passed over
+	next   map[pair]int64      // next read offset, by client and queue
+	passed []passage           // offset ranges that readers skipped
 	joint  map[triple]position // the latest offset of a transaction, by client, group and queue
 }
 
-// ending is how a transaction ends.
+// outcome is the result of a transaction.
 type ending uint8
 
 const (
@@ -44,30 +44,30 @@ var endings = map[string]ending{"commit": committed, "abort": aborted}
 type transaction struct {
 	name    string
 	client  name
-	asked   ending // for what the client has asked
-	ended   ending // what the cluster has answered
-	proved  ending // what the group's offset has shown to a client that never got an answer
+	asked   ending // outcome that the client requested
+	ended   ending // outcome in the response
+	proved  ending // outcome inferred from the group's offset when there was no response
 	records []txnRecord
 	offsets []position
 }
 
-// txnRecord is a record that a transaction has sent. Its number is its place in the transaction, from 1 on.
+// txnRecord is a record sent in a transaction. Records are numbered from 1 within the transaction.
 type txnRecord struct {
-	acked, found place // offset None: it was not
-	times        int   // the audit found it
+	acked, found place // offset is None if not acknowledged or not found
+	times        int   // occurrences in the audit
 }
 
 // position is an offset that a transaction commits for a group.
 type position struct {
 	of            int32 // the transaction
 	group, queue  name
-	offset, since int64 // since is what the group had before
+	offset, since int64 // since is the group's previous offset
 }
 
-// txnLog is what readers got of a queue.
+// txnLog holds the records that readers received from a queue.
 type txnLog struct {
 	seen  map[int64]sighting
-	found []int64 // offsets of the audit, in their order
+	found []int64 // audit offsets, in order
 	last  map[name]recordID
 }
 
@@ -78,7 +78,7 @@ type (
 		reader name
 		found  bool
 	}
-	// passage is a reader's way from one offset to the next record that it got.
+	// skippedRange is the gap between a reader's position and the next record that it received.
 	passage struct {
 		reader, queue name
 		from, to      int64
@@ -90,7 +90,7 @@ func newTransactions(c *checker) *transactions {
 	return &transactions{checker: c, named: map[string]int32{}, latest: map[name]int32{}, logs: map[name]*txnLog{}, next: map[pair]int64{}, joint: map[triple]position{}}
 }
 
-// follow takes the next event of a transactional client.
+// process handles the next event of a transactional client.
 func (t *transactions) follow(client name, e *Event) error {
 	switch e.Verb {
 	case Begin:
@@ -112,7 +112,7 @@ func (t *transactions) follow(client name, e *Event) error {
 	case Damaged:
 		t.report.breach(ruleDamaged, e.Time, "%v at %v offset %d", e.Record, e.Queue, e.Offset)
 	default:
-		return fmt.Errorf("%s is transactional, and %q is no verb for such clients", e.Client, string(e.Verb))
+		return fmt.Errorf("%s is transactional, and %q is not valid for such clients", e.Client, string(e.Verb))
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (t *transactions) begin(client name, e *Event) error {
 		return fmt.Errorf("%s has begun before", e.Transaction)
 	}
 	if last, any := t.latest[client]; any && t.all[last].asked == undecided {
-		t.all[last].proved = aborted // the cluster has ended it, or the client could begin no other
+		t.all[last].proved = aborted // the cluster must have completed it before the next one could begin
 	}
 	t.latest[client] = int32(len(t.all))
 	t.named[e.Transaction] = int32(len(t.all))
@@ -130,7 +130,7 @@ func (t *transactions) begin(client name, e *Event) error {
 	return nil
 }
 
-// transaction finds one that has begun.
+// transaction looks up a started transaction.
 func (t *transactions) transaction(called string) (*transaction, error) {
 	i, known := t.named[called]
 	if !known {
@@ -139,7 +139,7 @@ func (t *transactions) transaction(called string) (*transaction, error) {
 	return &t.all[i], nil
 }
 
-// end takes what a client asks for, and the answer. From the question on, a commit may take effect.
+// end handles a commit or abort request, or its response. A commit may take effect as soon as it is requested.
 func (t *transactions) end(e *Event) error {
 	x, err := t.transaction(e.Transaction)
 	if err != nil {
@@ -147,7 +147,7 @@ func (t *transactions) end(e *Event) error {
 	}
 	how, known := endings[e.Words]
 	if !known {
-		return fmt.Errorf("%q is no end of a transaction: commit or abort", e.Words)
+		return fmt.Errorf("%q is not a transaction outcome: want commit or abort", e.Words)
 	}
 	verb := Commit
 	if e.Verb == Done {
@@ -163,7 +163,7 @@ func (t *transactions) end(e *Event) error {
 	return nil
 }
 
-// settle tells the judge of groups what a transaction does to a group's offset.
+// applyOffset passes a transactional offset commit to the group offset checks.
 func (t *transactions) settle(x *transaction, p position, verb Verb) {
 	t.committed(x.client, p.group, p.queue, &Event{Verb: verb, Offset: p.offset})
 }
@@ -192,7 +192,7 @@ func (t *transactions) wrote(e *Event) error {
 	return nil
 }
 
-// commits takes an offset that belongs to the client's transaction.
+// commits adds an offset to the client's transaction.
 func (t *transactions) commits(client name, e *Event) error {
 	i, any := t.latest[client]
 	if !any {
@@ -205,8 +205,8 @@ func (t *transactions) commits(client name, e *Event) error {
 	return nil
 }
 
-// told takes the offset of a client's own group. It asks when it has given up its last transaction and the cluster has ended that, so the
-// answer shows how.
+// fetchedOffset handles the fetched offset of a client's own group. The client fetches it after the cluster has
+// completed its abandoned transaction, so the offset reveals the outcome.
 func (t *transactions) told(client name, e *Event) {
 	group, queue := t.groups.of(e.Group), t.queue(e.Queue)
 	t.committed(client, group, queue, e)
@@ -245,7 +245,7 @@ func (t *transactions) log(queue name) *txnLog {
 	return log
 }
 
-// read takes a record that somebody got who reads what is committed.
+// read handles a record received by a read_committed consumer.
 func (t *transactions) read(client, queue name, e *Event) {
 	audit, log, session := e.Verb == Found, t.log(queue), pair{client, queue}
 	if next, any := t.next[session]; any && e.Offset < next {
@@ -285,11 +285,11 @@ func (t *transactions) read(client, queue name, e *Event) {
 	case x.asked == aborted || x.ended == aborted || x.proved == aborted:
 		t.report.breach(ruleUncommitted, e.Time, "%s read %v at %v offset %d, whose transaction was aborted", e.Client, e.Record, e.Queue, e.Offset)
 	case x.asked == undecided:
-		t.report.breach(ruleUncommitted, e.Time, "%s read %v at %v offset %d before anybody asked to commit its transaction", e.Client, e.Record, e.Queue, e.Offset)
+		t.report.breach(ruleUncommitted, e.Time, "%s read %v at %v offset %d before its transaction requested a commit", e.Client, e.Record, e.Queue, e.Offset)
 	}
 }
 
-// record is a record's name in sentences.
+// record returns a record's name for messages.
 func (t *transactions) record(id recordID) Record {
 	return Record{t.all[id.of].name, uint64(id.number)}
 }

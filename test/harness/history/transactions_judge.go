@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// found takes a record of the audit.
+// found handles a record read by the audit.
 func (t *transactions) found(x *transaction, id recordID, queue name, e *Event) {
 	log := t.log(queue)
 	log.found = append(log.found, e.Offset)
@@ -26,7 +26,7 @@ func (t *transactions) place(p place) string {
 	return fmt.Sprintf("%s offset %d", t.queues.strings[p.queue], p.offset)
 }
 
-// finish judges what only the end shows.
+// finish runs the checks that need the complete history.
 func (t *transactions) finish() {
 	for i := range t.all {
 		t.conclude(&t.all[i])
@@ -50,7 +50,7 @@ func (t *transactions) finish() {
 	}
 }
 
-// conclude judges what there is of a transaction in the end.
+// conclude checks the final state of a transaction.
 func (t *transactions) conclude(x *transaction) {
 	var there, missing []string
 	for i := range x.records {
@@ -85,7 +85,7 @@ func (t *transactions) conclude(x *transaction) {
 		t.report.breach(rulePartial, 0, "%s has committed its offsets, and lacks %s", x.name, list(missing))
 	case len(there) == 0:
 	case x.asked == undecided:
-		t.report.breach(ruleUncommitted, 0, "nobody asked to commit %s, and it has %s", x.name, list(there))
+		t.report.breach(ruleUncommitted, 0, "%s never requested a commit, but has %s", x.name, list(there))
 	case x.asked == aborted || x.ended == aborted:
 		t.report.breach(ruleUncommitted, 0, "%s was aborted, and has %s", x.name, list(there))
 	case x.proved == aborted:

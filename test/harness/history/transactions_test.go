@@ -7,7 +7,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// sent has two transactions of a and one of b under way. c reads, z is the audit.
+// sent has one open transaction each of a and b. c is a reader and z is the audit.
 const sent = `
 	a is transactional
 	b is transactional
@@ -23,7 +23,7 @@ const sent = `
 	b ack b.1/1 t 0 1
 `
 
-// ended is what sent becomes when both are committed.
+// ended is sent with both transactions committed.
 const ended = sent + `
 	a try a.1 commit
 	a done a.1 commit
@@ -31,14 +31,14 @@ const ended = sent + `
 	b done b.1 commit
 `
 
-// whole is what the audit finds then.
+// whole is the audit of ended.
 const whole = `
 	z found t 0 0 a.1/1
 	z found t 0 1 b.1/1
 	z found t 0 3 -
 	z found t 1 0 a.1/2`
 
-// TestTransactions has what Kafka allows: nothing of it breaks a rule.
+// TestTransactions checks that histories permitted by Kafka violate no rule.
 func TestTransactions(t *testing.T) {
 	for name, text := range map[string]string{
 		"all are committed": ended + whole,
@@ -93,12 +93,12 @@ func TestTransactions(t *testing.T) {
 	report, err := Check(Options{}, script(sent+"a try a.1 abort\na done a.1 abort\nb try b.1 commit"))
 	must.OK(t, err)
 	var said strings.Builder
-	if must.OK(t, report.Print(&said)); !strings.Contains(said.String(), "2 transactions: 0 committed, 1 aborted, 1 without an answer") {
+	if must.OK(t, report.Print(&said)); !strings.Contains(said.String(), "2 transactions: 0 committed, 1 aborted, 1 without a response") {
 		t.Errorf("the report says %s", &said)
 	}
 }
 
-// badTransactions are judged by TestBadHistories.
+// badTransactions are checked by TestBadHistories.
 var badTransactions = []badHistory{
 	{"lost", ended + "z found t 0 0 a.1/1\nz found t 0 1 b.1/1", "a.1 was committed, and lacks number 2, which was acknowledged at t/1 offset 0"},
 	{"lost", ended + strings.Replace(whole, "t 0 1 b", "t 0 2 b", 1), "b.1/1 was acknowledged at t/0 offset 1, and is at t/0 offset 2"},
@@ -113,11 +113,11 @@ var badTransactions = []badHistory{
 	{"order", "a is transactional\nz is transactional\na begin a.1\na send a.1/1\na try a.1 commit\na begin a.2\na send a.2/1\na try a.2 commit\n" +
 		"z found t 0 0 a.2/1\nz found t 0 1 a.1/1", "a.1/1 at offset 1 of t/0 comes after a.2/1"},
 	{"uncommitted", sent + "b try b.1 commit\na try a.1 abort\na done a.1 abort" + whole, "a.1 was aborted, and has number 1 at t/0 offset 0 and number 2 at t/1 offset 0"},
-	{"uncommitted", sent + "b try b.1 commit" + whole, "nobody asked to commit a.1, and it has number 1 at t/0 offset 0 and number 2 at t/1 offset 0"},
+	{"uncommitted", sent + "b try b.1 commit" + whole, "a.1 never requested a commit, but has number 1 at t/0 offset 0 and number 2 at t/1 offset 0"},
 	{"uncommitted", sent + "c start t 0 0\nc read t 0 0 a.1/1\na try a.1 commit\nb try b.1 commit" + whole,
-		"c read a.1/1 at t/0 offset 0 before anybody asked to commit its transaction"},
+		"c read a.1/1 at t/0 offset 0 before its transaction requested a commit"},
 	{"uncommitted", sent + "a start t 0 0\na read t 0 0 a.1/1\na try a.1 commit\nb try b.1 commit" + whole,
-		"a read a.1/1 at t/0 offset 0 before anybody asked to commit its transaction"},
+		"a read a.1/1 at t/0 offset 0 before its transaction requested a commit"},
 	{"partial", sent + "a try a.1 commit\nb try b.1 commit\nz found t 0 0 a.1/1", "a.1 has number 1 at t/0 offset 0, and lacks number 2, which was acknowledged at t/1 offset 0"},
 	{"partial", sent + "a commit g s 0 5\na try a.1 commit\nb try b.1 commit\na ask g s 0\na told g s 0 -1" + whole,
 		"the cluster has shown that a.1 was aborted, and it has number 1 at t/0 offset 0 and number 2 at t/1 offset 0"},
@@ -125,11 +125,11 @@ var badTransactions = []badHistory{
 		"a.1 has committed its offsets, and lacks number 1, which was acknowledged at t/0 offset 0 and number 2, which was acknowledged at t/1 offset 0"},
 	{"partial", sent + "a commit g s 0 5\na commit g s 1 6\na try a.1 commit\nb try b.1 commit\na ask g s 0\na told g s 0 5\na ask g s 1\na told g s 1 -1" + whole,
 		"a.1 has committed only a part of its offsets: group g is at -1 on s/1"},
-	{"committed", sent + "a commit g s 0 5\na try a.1 abort\na done a.1 abort\na ask g s 0\na told g s 0 5\nb try b.1 commit", "group g was at 5 on s/0, and nobody ever committed more than -1"},
+	{"committed", sent + "a commit g s 0 5\na try a.1 abort\na done a.1 abort\na ask g s 0\na told g s 0 5\nb try b.1 commit", "group g was at 5 on s/0, but the highest commit was -1"},
 	{"committed", ended + "a begin a.2\na commit g s 0 5\na try a.2 commit\na done a.2 commit\na ask g s 0\na told g s 0 -1" + whole, "group g was at -1 on s/0, after 5 had been committed"},
 	{"passed", ended + "c start t 0 0\nc read t 0 1 b.1/1" + whole, "c went from offset 0 to 1 of t/0 and passed over a.1/1 at 0"},
 	{"back", ended + "c start t 0 0\nc read t 0 0 a.1/1\nc read t 0 1 b.1/1\nc read t 0 0 a.1/1" + whole, "c read t/0 at 0, and had come to 2 before"},
 	{"uncommitted", "a is transactional\nb is transactional\nz is transactional\na begin a.1\na send a.1/1\nb begin b.1\nb send b.1/1\n" +
 		"a start t 1 0\na read t 1 0 b.1/1\na try a.1 commit\nb start t 0 0\nb read t 0 0 a.1/1\nb try b.1 commit\nz found t 0 0 a.1/1\nz found t 1 0 b.1/1",
-		"a read b.1/1 at t/1 offset 0 before anybody asked to commit its transaction"}, // each has read the other's
+		"a read b.1/1 at t/1 offset 0 before its transaction requested a commit"}, // each read the other's record
 }

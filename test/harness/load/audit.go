@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// audit reads every queue from its first record to its end, and what was promised and has not arrived yet.
+// audit reads every queue from start to end, and waits for outstanding delayed and transactional messages.
 func (w *Workload) audit(ctx context.Context) error {
 	if err := w.read(ctx, "audit-reader", w.topics()); err != nil {
 		return err
@@ -19,7 +19,7 @@ func (w *Workload) audit(ctx context.Context) error {
 	return w.read(ctx, "committed-reader", []string{w.name(appended)}, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 }
 
-// read is the audit of some topics.
+// read audits the given topics.
 func (w *Workload) read(ctx context.Context, reader string, topics []string, options ...kgo.Opt) error {
 	client := w.name(reader)
 	starts, err := listed(ctx, w.admin.ListStartOffsets, topics)
@@ -50,7 +50,7 @@ func (w *Workload) read(ctx context.Context, reader string, topics []string, opt
 	for awaited := w.kept(history.Record{}); awaited > 0 || short(next, ends) != ""; {
 		fetches := c.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("%w; %d delayed or transactional messages have not come%s", ctx.Err(), awaited, short(next, ends))
+			return fmt.Errorf("%w; %d delayed or transactional messages not received%s", ctx.Err(), awaited, short(next, ends))
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			q := partition(r.Topic, r.Partition)
@@ -61,7 +61,7 @@ func (w *Workload) read(ctx context.Context, reader string, topics []string, opt
 	return nil
 }
 
-// ends asks where all queues end.
+// ends returns the end offsets of all queues.
 func (w *Workload) ends(ctx context.Context, client string, topics []string) (map[history.Queue]int64, error) {
 	for _, topic := range topics {
 		for p := range w.cfg.Partitions {
@@ -89,7 +89,7 @@ func listed(ctx context.Context, list func(context.Context, ...string) (kadm.Lis
 	return listed, err
 }
 
-// short names a queue that was not read to its end, with what is missing; "" if there is none.
+// short describes a queue that was not read to its end, or returns "".
 func short(next, ends map[history.Queue]int64) string {
 	for q, end := range ends {
 		if next[q] < end {

@@ -1,16 +1,16 @@
-// Package load puts a cluster under the load of real clients, sarama, franz-go and rocketmq-client-go, and lets them log what
-// package history judges. Producers are idempotent, transactional and plain ones, and for RocketMQ senders of ordinary, delayed and
-// transactional messages. Consumers are members of groups; others ask for the ends of queues, and commit offsets and ask for them.
+// Package load runs a workload of real clients (sarama, franz-go and rocketmq-client-go) against a cluster and logs a
+// history for package history to check. It has idempotent, transactional and plain Kafka producers, and RocketMQ
+// producers of normal, delayed and transactional messages. Consumers run in groups. Other clients query end offsets,
+// and commit and fetch group offsets.
 //
 //	w, err := load.Start(ctx, load.Config{File: "history.log", Kafka: addresses})
 //	wave := w.Watch()
-//	// … harm the cluster …
+//	// … inject a fault …
 //	took, err := w.Await(ctx, wave)
 //	report, err := w.Finish(ctx)
 //
-// Finish stops the producers, waits until the groups have everything, reads the cluster from its first record to its last,
-// and judges the history.
-// The clients are patient for about a second only, so that what they wait for is the cluster and not their own time-outs.
+// Finish stops the producers, waits for the groups to catch up, reads all records and checks the history. Client
+// timeouts are about one second, so that measured delays reflect the cluster and not the timeouts.
 //
-// It knows nothing of the cluster but its addresses; `go run ./test/lab load` points it anywhere.
+// The package only needs the cluster's addresses; `go run ./test/lab load` runs it against any cluster.
 package load

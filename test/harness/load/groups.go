@@ -14,16 +14,16 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// group knows how far a group has come on its topic.
+// group tracks a consumer group's progress on its topic.
 type group struct {
 	name, topic string
-	replace     func() error // if set, gives the group new members
+	replace     func() error // if set, replaces the group's members
 
 	mu      sync.Mutex // guards reached
 	reached map[history.Queue]int64
 }
 
-// group returns a new one and notes that its members are joining.
+// group creates a group and logs that its members join.
 func (w *Workload) group(name, topic string, members ...string) *group {
 	g := &group{name: w.name(name), topic: w.name(topic), reached: map[history.Queue]int64{}}
 	w.groups = append(w.groups, g)
@@ -33,14 +33,14 @@ func (w *Workload) group(name, topic string, members ...string) *group {
 	return g
 }
 
-// got notes that a member has a record.
+// got notes that a member received a record.
 func (g *group) got(q history.Queue, offset int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.reached[q] = max(g.reached[q], offset+1)
 }
 
-// total is how many records the group has got, if it passed none over.
+// total returns the number of records that the group received, assuming it skipped none.
 func (g *group) total() int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -51,7 +51,7 @@ func (g *group) total() int64 {
 	return sum
 }
 
-// drain waits until all groups have everything.
+// drain waits until all groups have caught up.
 func (w *Workload) drain(ctx context.Context) error {
 	for _, g := range w.groups {
 		if g.replace != nil {
@@ -73,7 +73,7 @@ func (w *Workload) drain(ctx context.Context) error {
 			}
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("group %s can't finish: %w", g.name, err)
+				return fmt.Errorf("group %s cannot finish: %w", g.name, err)
 			case <-time.After(5 * backoff):
 			}
 		}
@@ -81,10 +81,10 @@ func (w *Workload) drain(ctx context.Context) error {
 	return nil
 }
 
-// sessionTimeout is the shortest that Kafka's brokers take by default.
+// sessionTimeout is the minimum that Kafka brokers accept by default.
 const sessionTimeout = 6 * time.Second
 
-// consumeFranz starts members that commit what they have read after each poll.
+// consumeFranz starts members that commit their offsets after each poll.
 func (w *Workload) consumeFranz(name, topic string, members ...string) error {
 	g := w.group(name, topic, members...)
 	for _, member := range members {
@@ -157,10 +157,10 @@ func (w *Workload) commitFranz(c *kgo.Client, client string, g *group, next map[
 	})
 }
 
-// consumeSarama starts one member. It tells nobody whether its commits succeed.
+// consumeSarama starts one member. sarama does not report whether commits succeed.
 func (w *Workload) consumeSarama(name, topic, member string) error {
 	config := w.saramaConfig(member)
-	config.Net.ReadTimeout = 2 * sessionTimeout // joining takes as long as the others need
+	config.Net.ReadTimeout = 2 * sessionTimeout // a join waits for the other members
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	config.Consumer.Offsets.AutoCommit.Enable = false
 	config.Consumer.Offsets.Retry.Max = 10
@@ -181,7 +181,7 @@ func (w *Workload) consumeSarama(name, topic, member string) error {
 				w.pause(backoff)
 			}
 		}
-		_ = c.Close() // what matters was logged
+		_ = c.Close() // all relevant events are logged
 	})
 	return nil
 }

@@ -18,20 +18,20 @@ import (
 )
 
 const (
-	// inFlight is how many records a producer has under way: enough that a fault always finds something half done.
+	// inFlight is the number of in-flight records per producer, enough that every fault interrupts a request.
 	inFlight = 64
 	backoff  = 20 * time.Millisecond
-	// patience is how long clients wait for an answer or a connection. A broker that is stopped or cut off says nothing.
+	// clientTimeout is the response and dial timeout. A paused or partitioned broker never responds.
 	patience = time.Second
 )
 
-// sender is what all producers have in common.
+// sender holds the state common to all producers.
 type sender struct {
 	w      *Workload
 	client string
 	topic  string
 	next   atomic.Uint64
-	broken atomic.Bool // the last answer was a failure
+	broken atomic.Bool // the last response was a failure
 }
 
 func (w *Workload) sender(client, topic, promises string) *sender {
@@ -42,7 +42,7 @@ func (w *Workload) sender(client, topic, promises string) *sender {
 	return s
 }
 
-// record begins the next one.
+// record allocates the next record and logs its send event.
 func (s *sender) record(due time.Time) history.Record {
 	e := history.Event{Client: s.client, Verb: history.Send, Record: history.Record{Producer: s.client, Number: s.next.Add(1)}}
 	if !due.IsZero() {
@@ -52,7 +52,7 @@ func (s *sender) record(due time.Time) history.Record {
 	return e.Record
 }
 
-// pause waits before the next record: longer after a failure, as applications do.
+// pause waits before the next record, and longer after a failure, as applications do.
 func (s *sender) pause() {
 	wait := s.w.cfg.Pause
 	if s.broken.Swap(false) {
@@ -65,7 +65,7 @@ func (s *sender) acked(r history.Record, q history.Queue, offset int64) {
 	s.w.log.Add(history.Event{Client: s.client, Verb: history.Ack, Record: r, Queue: q, Offset: offset})
 }
 
-// failed notes that a record may not be there. A client that repeats its calls must know by the reason that it may.
+// failed logs that a record may not be stored. The error must be retriable, so that a retrying client would resend it.
 func (s *sender) failed(r history.Record, why error) {
 	s.broken.Store(true)
 	if !isRetriable(why) {
@@ -74,17 +74,18 @@ func (s *sender) failed(r history.Record, why error) {
 	s.w.log.Add(history.Event{Client: s.client, Verb: history.Fail, Record: r, Words: why.Error()})
 }
 
-// retriableCodes are those after which RocketMQ's producers try another broker (class DefaultMQProducer), and SYSTEM_BUSY.
+// retriableCodes are the codes on which RocketMQ producers try another broker (class DefaultMQProducer), plus
+// SYSTEM_BUSY.
 var retriableCodes = []int{1, 2, 14, 16, 17, 204, 205}
 
-// isRetriable says that a client may repeat a call. Where no broker has answered, it always may.
+// isRetriable reports whether a client may retry a request. Errors without a broker response are always retriable.
 func isRetriable(err error) bool {
 	var kafka *kerr.Error
 	var ibm sarama.KError
-	var rocket int // the client has only a sentence for it
+	var rocket int // the client exposes the code only in the error text
 	switch {
 	case errors.As(err, &kafka):
-		return kafka.Retriable || kafka == kerr.ConcurrentTransactions // clients retry it, though franz-go's table does not say so
+		return kafka.Retriable || kafka == kerr.ConcurrentTransactions // clients retry it, although franz-go does not mark it retriable
 	case errors.As(err, &ibm):
 		return kerr.IsRetriable(kerr.ErrorForCode(int16(ibm)))
 	}
@@ -94,7 +95,7 @@ func isRetriable(err error) bool {
 	return true
 }
 
-// franzOptions are those of all franz-go clients.
+// franzOptions returns the options common to all franz-go clients.
 func (w *Workload) franzOptions(client string) []kgo.Opt {
 	dialer := &net.Dialer{Timeout: patience}
 	return []kgo.Opt{
@@ -143,7 +144,7 @@ func (w *Workload) produceFranz(name, topic string, idempotent bool) error {
 	return nil
 }
 
-// saramaConfig is that of all sarama clients.
+// saramaConfig returns the configuration common to all sarama clients.
 func (w *Workload) saramaConfig(client string) *sarama.Config {
 	config := sarama.NewConfig()
 	config.ClientID = w.name(client)
@@ -209,7 +210,7 @@ func (w *Workload) produceSarama(name, topic string, idempotent bool) error {
 				Metadata: sending{record, time.Now()},
 			}
 		}
-		for range inFlight { // a message that is to be sent again would be refused by a producer that closes
+		for range inFlight { // a closing producer would reject messages that need a retry
 			room <- struct{}{}
 		}
 		p.AsyncClose()

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// pollInterval is the time between two questions of the clients that only ask.
+// pollInterval is the request interval of the clients that only query.
 const pollInterval = 50 * time.Millisecond
 
 func total(ends kadm.ListedOffsets) int64 {
@@ -34,7 +34,7 @@ func (w *Workload) every(interval time.Duration, f func(ctx context.Context)) {
 	}
 }
 
-// lookAtEnds asks again and again where the queues end.
+// pollEndOffsets repeatedly queries the end offsets of the queues.
 func (w *Workload) lookAtEnds() {
 	client := w.name("looker")
 	topics := []string{w.name(idempotent), w.name(plain)}
@@ -56,7 +56,7 @@ func (w *Workload) lookAtEnds() {
 	})
 }
 
-// commitOffsets commits rising offsets for groups without members, and asks for them.
+// commitOffsets commits increasing offsets for groups without members, and fetches them.
 func (w *Workload) commitOffsets() {
 	client, next := w.name("committer"), int64(0)
 	groups := []string{w.name("audit"), w.name("billing"), w.name("shipping")}

@@ -9,11 +9,11 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// body is a record's value. It follows from the record's name, so that a reader knows whether it got what was sent, and its
-// length differs from record to record, so that whatever holds records ends anywhere.
+// body returns a record's value. It is derived from the record's name, so that readers can verify it. Its length
+// varies, so that batches and files end at arbitrary positions.
 func body(r history.Record, maxBytes int) []byte {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(r.String())) // a hash takes everything
+	_, _ = h.Write([]byte(r.String())) // hash writes never fail
 	state := h.Sum64() | 1
 	b := make([]byte, 0, maxBytes+8)
 	for size := 1 + int(state%uint64(maxBytes)); len(b) < size; {
@@ -32,7 +32,7 @@ func partition(topic string, number int32) history.Queue {
 	return history.Queue{Topic: topic, Name: strconv.Itoa(int(number))}
 }
 
-// arrived logs a record that a reader got. verb is what the reader calls it.
+// arrived logs a received record as an event of the given type.
 func (w *Workload) arrived(client string, verb history.Verb, q history.Queue, offset int64, key string, value []byte) history.Record {
 	record, err := history.ParseRecord(key)
 	if err != nil {

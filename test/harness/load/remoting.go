@@ -9,11 +9,11 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// commitRocket commits rising offsets of a group by RocketMQ's protocol, and asks for them. The clients' own commits are one-way,
-// so that nobody could say what was promised: this speaks the protocol by itself.
+// commitRocket commits increasing group offsets over the RocketMQ protocol, and fetches them. It speaks the protocol
+// directly, because the client library's commits are one-way and so never acknowledged.
 func (w *Workload) commitRocket() {
 	c := &rocketCommitter{w: w, client: w.name("rocket-committer"), group: w.name("collecting"), topic: w.name(messages)}
-	next := 0 // address
+	next := 0 // index of the next address
 	var conn *client.Client
 	w.every(pollInterval, func(ctx context.Context) {
 		if conn == nil {
@@ -24,7 +24,7 @@ func (w *Workload) commitRocket() {
 			}
 		}
 		if err := c.once(ctx, conn); err != nil {
-			_ = conn.Close() // nothing is owed
+			_ = conn.Close() // no requests are pending
 			conn = nil
 			next++
 		}

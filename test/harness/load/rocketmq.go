@@ -15,16 +15,16 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// senders is how many goroutines send the messages of one client, each one after the other.
+// senders is the number of goroutines per client, each sending synchronously.
 const senders = 4
 
-// rocketPatience is short, because the RocketMQ client lets a send wait for it when its connection has broken.
+// rocketTimeout is short, because the RocketMQ client waits out the full timeout when its connection breaks.
 const rocketPatience = 250 * time.Millisecond
 
-// instance names a client of RocketMQ. The library has one connection for all clients of a process that have the same name.
+// instance returns a RocketMQ client's instance name. Clients with the same name in one process share a connection.
 func (w *Workload) instance(name string) string { return fmt.Sprintf("%s#%d", w.name(name), w.number) }
 
-// rocketOptions are those of all senders. They never repeat a call.
+// rocketOptions returns the options common to all RocketMQ producers, with retries disabled.
 func (w *Workload) rocketOptions(name string) []producer.Option {
 	return []producer.Option{
 		producer.WithGroupName(w.name(name)), producer.WithNameServer(primitive.NamesrvAddr(w.cfg.NameServers)),
@@ -32,24 +32,24 @@ func (w *Workload) rocketOptions(name string) []producer.Option {
 	}
 }
 
-// rocketQueue is a queue as RocketMQ clients call it.
+// rocketQueue names a queue as RocketMQ clients do.
 func rocketQueue(q *primitive.MessageQueue) history.Queue {
 	return history.Queue{Topic: q.Topic, Name: fmt.Sprintf("%s:%d", q.BrokerName, q.QueueId)}
 }
 
-// sendRocket starts a sender of ordinary messages.
+// sendRocket starts a producer of normal messages.
 func (w *Workload) sendRocket(name, topic string) error {
 	return w.sendMessages(name, topic, func() time.Time { return time.Time{} })
 }
 
-// sendDelayed starts a sender of messages that are due after half a second to two seconds.
+// sendDelayed starts a producer of messages delayed by 0.5 to 2 seconds.
 func (w *Workload) sendDelayed(name, topic string) error {
 	return w.sendMessages(name, topic, func() time.Time {
 		return time.Now().Add(500*time.Millisecond + rand.N(1500*time.Millisecond)).Truncate(time.Millisecond)
 	})
 }
 
-// sendMessages starts a sender; due says when the next message is.
+// sendMessages starts a producer; due returns the next message's delivery time.
 func (w *Workload) sendMessages(name, topic string, due func() time.Time) error {
 	p, err := rocketmq.NewProducer(w.rocketOptions(name)...)
 	if err != nil {
@@ -69,7 +69,7 @@ func (w *Workload) sendMessages(name, topic string, due func() time.Time) error 
 	}
 	w.producers.Go(func() {
 		sending.Wait()
-		_ = p.Shutdown() // everything has an answer by then
+		_ = p.Shutdown() // all sends have completed
 	})
 	return nil
 }
@@ -97,8 +97,8 @@ func (w *Workload) sendOne(p rocketmq.Producer, s *sender, due time.Time) {
 	}
 }
 
-// decisions are what a transactional sender says about its messages, at once or when it is asked: by their numbers, so that
-// any sender of the group could say it.
+// decisions is the transaction listener. It decides by record number, so that any producer of the group can respond to
+// a check.
 type decisions struct{ s *sender }
 
 func (d decisions) state(key string) primitive.LocalTransactionState {
@@ -112,12 +112,12 @@ func isWithdrawn(r history.Record) bool { return r.Number%4 == 0 }
 
 func (d decisions) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
 	record, err := history.ParseRecord(m.GetKeys())
-	if err == nil && !isWithdrawn(record) { // the message is prepared, so it will be there, whatever becomes of this decision
+	if err == nil && !isWithdrawn(record) { // the half message is stored, so it will be delivered even if this decision is lost
 		d.s.w.promise(record)
 		d.s.acked(record, history.Queue{}, history.None)
 	}
 	if record.Number%3 == 0 {
-		return primitive.UnkonwnState // let it ask
+		return primitive.UnkonwnState // force a transaction check
 	}
 	return d.state(m.GetKeys())
 }
@@ -126,10 +126,11 @@ func (d decisions) CheckLocalTransaction(m *primitive.MessageExt) primitive.Loca
 	return d.state(m.GetKeys())
 }
 
-// sendTransactional starts a sender of transactional messages, every fourth of which is rolled back.
+// sendTransactional starts a producer of transactional messages that rolls back every fourth one.
 //
-// A broker that was started again hears of a sender with its next message or heartbeat, and the latter come every half minute:
-// it could ask nobody what became of the last ones. So another sender of the group takes the first one's place in the end.
+// A restarted broker learns of a producer from its next message or heartbeat, and heartbeats are 30 seconds apart.
+// Until then the broker cannot check the last transactions, so a new producer of the group replaces the first one at
+// the end.
 func (w *Workload) sendTransactional(name, topic string) error {
 	s := w.sender(name, topic, history.Once)
 	start := func(instance string) (rocketmq.TransactionProducer, error) {
@@ -147,13 +148,13 @@ func (w *Workload) sendTransactional(name, topic string) error {
 		for ; !w.stopped(); s.pause() {
 			w.sendPrepared(p, s)
 		}
-		_ = p.Shutdown() // nothing is under way
+		_ = p.Shutdown() // no sends are in flight
 		second, err := start(name + "-2")
 		if err != nil {
-			w.problem("%s can't start again: %w", s.client, err)
+			w.problem("%s cannot restart: %w", s.client, err)
 			return
 		}
-		for range w.cfg.Partitions { // this makes it known to all brokers
+		for range w.cfg.Partitions { // registers the producer with all brokers
 			w.sendPrepared(second, s)
 		}
 		w.others.Go(func() {
@@ -179,17 +180,17 @@ func (w *Workload) sendPrepared(p rocketmq.TransactionProducer, s *sender) {
 	}
 }
 
-// consumeRocket starts a push consumer. It reads queues in any order, and nobody sees its commits.
+// consumeRocket starts a push consumer. It reads queues in any order, and its commits are not observable.
 //
-// After a connection broke it may wait half a minute for the answer to its last pull. So that nobody has to wait for that in the
-// end, another member takes its place then.
+// After a broken connection it may wait 30 seconds for the response to its last pull. To avoid that delay, a new member
+// replaces it at the end.
 func (w *Workload) consumeRocket(name, topic, member string) error {
 	g := w.group(name, topic)
 	first, err := w.startRocketMember(g, member+"-1")
 	if err != nil {
 		return err
 	}
-	stop := sync.OnceFunc(func() { _ = first.Shutdown() }) // what matters was logged
+	stop := sync.OnceFunc(func() { _ = first.Shutdown() }) // all relevant events are logged
 	g.replace = func() error {
 		stop()
 		second, err := w.startRocketMember(g, member+"-2")

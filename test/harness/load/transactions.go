@@ -17,19 +17,20 @@ import (
 )
 
 const (
-	// transactors is how many clients write to one topic in transactions.
+	// transactors is the number of transactional clients that write to one topic.
 	transactors = 6
 	// transactionTimeout is short, so that faults outlast transactions.
 	transactionTimeout = 5 * time.Second
-	// transactorPatience is how long a client tries to finish a transaction, or to take over from the one before. Franz-go stays with a coordinator
-	// that says nothing; the next client asks who it is.
+	// transactorTimeout is how long a client tries to finish a transaction or take over from its predecessor. franz-go
+	// keeps using an unresponsive coordinator; the next client looks it up again.
 	transactorPatience = 3 * patience
-	// lifetime is how many transactions a client has at most until another one takes its transactional id.
+	// lifetime is the maximum number of transactions per client before another client takes over its transactional id.
 	lifetime = 100
 )
 
-// transactor is a transactional id, through all its clients. Each transaction appends to a few queues, reads others, and commits how far it has
-// read for a group of its own. Clients end at any point of a transaction, and the next one finds out by the group's offsets what became of it.
+// transactor is a transactional id across its successive clients. Each transaction appends to a few queues, reads
+// others, and commits the read offsets for its own group. A client may stop at any point in a transaction; the next
+// client infers the outcome from the group's offsets.
 type transactor struct {
 	w             *Workload
 	client, group string
@@ -37,11 +38,11 @@ type transactor struct {
 	topicID       [16]byte
 	begun         int
 	committed     map[int32]int64 // the group's offsets
-	zombie        *unfinished     // a client whose place is taken without its knowledge
-	answers       sync.WaitGroup  // for records, also of clients that are gone
+	zombie        *unfinished     // a client that was replaced without knowing it
+	answers       sync.WaitGroup  // pending produce responses, including those of closed clients
 }
 
-// unfinished is a transaction that its client may yet try to commit.
+// unfinished is a transaction that its client may still try to commit.
 type unfinished struct {
 	c    *kgo.Client
 	name string
@@ -63,7 +64,7 @@ func (w *Workload) transact(name, topic string, id [16]byte) error {
 	return nil
 }
 
-// note logs why a client has ended, and whether that may be.
+// note logs why a client stopped, and records a problem if the error is unexpected.
 func (t *transactor) note(err error) {
 	if err == nil {
 		return
@@ -75,7 +76,8 @@ func (t *transactor) note(err error) {
 	t.w.pause(backoff)
 }
 
-// mayEnd says whether a transactional client may end with an error while nodes fail: it, or a part of the cluster, was away for too long.
+// isExpected reports whether a transactional client may fail with err during node faults, because it or part of the
+// cluster was unavailable for too long.
 func mayEnd(err error) bool {
 	for _, expected := range []error{
 		errCrashed, errReplaced, context.DeadlineExceeded, kgo.ErrRecordTimeout, kerr.InvalidProducerEpoch, kerr.ProducerFenced,
@@ -88,7 +90,7 @@ func mayEnd(err error) bool {
 	return isRetriable(err)
 }
 
-// How the load itself ends clients.
+// Client failures injected by the workload.
 var (
 	errCrashed  = errors.New("the client crashes")
 	errReplaced = errors.New("the client hangs, and another one takes its place")
@@ -100,7 +102,7 @@ func (t *transactor) connect() (*kgo.Client, error) {
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(patience/2))...)
 }
 
-// live is one client's life.
+// runClient runs one client until it stops.
 func (t *transactor) live() error {
 	c, err := t.connect()
 	if err != nil {
@@ -130,7 +132,7 @@ func (t *transactor) live() error {
 	return nil
 }
 
-// finish leaves no transaction behind. It returns false if it has to be tried again.
+// finish completes any open transaction. It returns false if it must be retried.
 func (t *transactor) finish() bool {
 	c, err := t.connect()
 	if err == nil {
@@ -143,7 +145,7 @@ func (t *transactor) finish() bool {
 	return err == nil
 }
 
-// takeOver has the cluster end what the client before has begun, and looks how.
+// takeOver makes the cluster complete the previous client's transaction, and fetches the outcome.
 func (t *transactor) takeOver(c *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(context.Background(), transactorPatience)
 	defer cancel()
@@ -158,7 +160,7 @@ func (t *transactor) takeOver(c *kgo.Client) error {
 		err = told.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("asking for offsets: %w", err)
+		return fmt.Errorf("fetching offsets: %w", err)
 	}
 	for p := range t.w.cfg.Partitions {
 		offset := history.None
@@ -171,7 +173,7 @@ func (t *transactor) takeOver(c *kgo.Client) error {
 	return nil
 }
 
-// wake lets a client that was replaced try to commit. It must not succeed.
+// wake lets a fenced client try to commit, which must fail.
 func (t *transactor) wake() {
 	z := t.zombie
 	if z == nil {
@@ -186,7 +188,7 @@ func (t *transactor) wake() {
 	}
 }
 
-// seek has the client read two queues, each from where the group is, or from anywhere before.
+// seek makes the client read two queues, each from the group's offset or a random earlier one.
 func (t *transactor) seek(c *kgo.Client) {
 	from := map[int32]kgo.Offset{}
 	for range 2 {
@@ -236,7 +238,7 @@ func (t *transactor) run(c *kgo.Client) (name string, err error) {
 		return name, errReplaced
 	}
 	how := kgo.TransactionEndTry(rand.N(5) > 0)
-	if rand.N(50) == 0 { // the question is under way, and nobody will hear the answer
+	if rand.N(50) == 0 { // the request is in flight and its response will be lost
 		ctx, cancel := context.WithTimeout(ctx, rand.N(20*time.Millisecond))
 		defer cancel()
 		_ = t.end(ctx, c, name, how)
@@ -269,7 +271,7 @@ func (t *transactor) end(ctx context.Context, c *kgo.Client, name string, how kg
 	return err
 }
 
-// read polls once, and notes how far it came.
+// read polls once and updates reached.
 func (t *transactor) read(ctx context.Context, c *kgo.Client, reached map[int32]int64) {
 	ctx, cancel := context.WithTimeout(ctx, backoff)
 	defer cancel()
@@ -279,7 +281,7 @@ func (t *transactor) read(ctx context.Context, c *kgo.Client, reached map[int32]
 	})
 }
 
-// commitOffsets adds to the transaction how far it has read, where that is further than the group was.
+// commitOffsets adds the read offsets that exceed the group's offsets to the transaction.
 func (t *transactor) commitOffsets(ctx context.Context, c *kgo.Client, reached map[int32]int64) error {
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic, topic.TopicID = t.topic, t.topicID
@@ -325,7 +327,7 @@ func (t *transactor) commitOffsets(ctx context.Context, c *kgo.Client, reached m
 	})
 }
 
-// retry repeats a call while its error says that it may be repeated.
+// retry repeats a call while its error is retriable.
 func (t *transactor) retry(ctx context.Context, call func() error) error {
 	for {
 		err := call()
@@ -352,7 +354,7 @@ type appends struct {
 	failed error
 }
 
-// append sends the next record to any queue.
+// append sends the next record to a random queue.
 func (a *appends) append(ctx context.Context) {
 	a.sent++
 	record, p, log := history.Record{Producer: a.name, Number: a.sent}, rand.N(a.t.w.cfg.Partitions), a.t.w.log
@@ -375,7 +377,7 @@ func (a *appends) append(ctx context.Context) {
 	})
 }
 
-// wait returns when all records have an answer.
+// wait returns when all records have a response.
 func (a *appends) wait() error {
 	a.pending.Wait()
 	a.mu.Lock()

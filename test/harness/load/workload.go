@@ -18,28 +18,28 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// Config says what load a cluster gets.
+// Config configures a workload.
 type Config struct {
-	File        string   // where the history is written; it stays
+	File        string   // history file; kept after the run
 	Kafka       []string // addresses of brokers
-	NameServers []string // of RocketMQ; without them there are no RocketMQ clients
-	RocketMQ    []string // addresses of RocketMQ brokers, for commits that are answered
+	NameServers []string // RocketMQ name servers; empty disables RocketMQ clients
+	RocketMQ    []string // RocketMQ broker addresses, for acknowledged commits
 
-	Name       string        // begins the names of all topics and groups, which must be new
-	Partitions int32         // of each topic. Default 3
-	Replicas   int16         // of each topic. Default what the cluster thinks right
-	Pause      time.Duration // of each producer between two records. Default none
-	MaxBytes   int           // of a record's value. Default 1024
+	Name       string        // prefix of all topic and group names, which must be new
+	Partitions int32         // per topic; default 3
+	Replicas   int16         // per topic; defaults to the cluster's setting
+	Pause      time.Duration // between two records of a producer; default none
+	MaxBytes   int           // maximum value size; default 1024
 
-	NoTransactions bool // by Kafka clients, which nodes of the first releases don't serve
+	NoTransactions bool // disables Kafka transactions, which older builds may not support
 }
 
-// The topics by what is sent to them; their names begin with Config.Name.
+// Topics by traffic type. Their names are prefixed with Config.Name.
 const (
 	idempotent = "idempotent"
 	plain      = "plain"
 	messages   = "messages"     // by RocketMQ clients
-	delayed    = "delayed"      // by RocketMQ clients, due a little later
+	delayed    = "delayed"      // by RocketMQ clients, with a short delay
 	prepared   = "transactions" // by RocketMQ clients, some of them rolled back
 	appended   = "appends"      // by Kafka clients in transactions, some of them aborted
 )
@@ -54,17 +54,17 @@ func (c *Config) transactors() int {
 // started counts the workloads of this process.
 var started atomic.Int32
 
-// Workload is a running one.
+// Workload is a running workload.
 type Workload struct {
 	cfg    Config
-	number int32 // among those of this process
+	number int32 // unique within this process
 	file   *os.File
 	log    *history.Log
 	admin  *kadm.Client
 
-	stop      chan struct{} // closed when producers are to stop
+	stop      chan struct{} // closed to stop the producers
 	end       context.Context
-	cancel    context.CancelFunc // ends everybody else
+	cancel    context.CancelFunc // stops all other clients
 	producers sync.WaitGroup
 	others    sync.WaitGroup
 	groups    []*group
@@ -72,12 +72,12 @@ type Workload struct {
 	mu       sync.Mutex // guards the rest
 	problems []error
 	waves    []*Wave
-	promised map[history.Record]bool // acknowledged without a place: they come, but maybe late
+	promised map[history.Record]bool // acknowledged without a position; must arrive, possibly late
 }
 
-// Start makes the topics and starts the clients.
+// Start creates the topics and starts the clients.
 func Start(ctx context.Context, cfg Config) (*Workload, error) {
-	rlog.SetLogLevel("fatal") // the RocketMQ client tells every lost connection
+	rlog.SetLogLevel("fatal") // the RocketMQ client logs every lost connection
 	if cfg.Partitions == 0 {
 		cfg.Partitions = 3
 	}
@@ -106,7 +106,7 @@ func Start(ctx context.Context, cfg Config) (*Workload, error) {
 	return w, nil
 }
 
-// halt ends all clients and closes the history. The producers have been told to stop.
+// halt stops all clients and closes the history. The producers must have been signaled to stop.
 func (w *Workload) halt() error {
 	w.producers.Wait()
 	w.cancel()
@@ -115,7 +115,7 @@ func (w *Workload) halt() error {
 	return errors.Join(w.log.Flush(), w.file.Close())
 }
 
-// Note writes words for people into the history, like what was done to the cluster.
+// Note writes free text, such as an injected fault, to the history.
 func (w *Workload) Note(words string) {
 	w.log.Add(history.Event{Client: "-", Verb: history.Note, Words: words})
 }
@@ -164,7 +164,7 @@ func (w *Workload) start(ctx context.Context) error {
 
 func (w *Workload) name(topic string) string { return w.cfg.Name + topic }
 
-// topics are the names of all topics whose readers see everything.
+// topics returns the topics that are read without transaction isolation.
 func (w *Workload) topics() []string {
 	all := []string{w.name(idempotent), w.name(plain)}
 	if len(w.cfg.NameServers) > 0 {
@@ -173,7 +173,7 @@ func (w *Workload) topics() []string {
 	return all
 }
 
-// problem notes something that a client should not have seen.
+// problem records an unexpected client error.
 func (w *Workload) problem(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -183,7 +183,7 @@ func (w *Workload) problem(format string, args ...any) {
 	}
 }
 
-// stopped says that producers are to stop.
+// stopped reports whether producers should stop.
 func (w *Workload) stopped() bool {
 	select {
 	case <-w.stop:
@@ -204,18 +204,18 @@ func (w *Workload) pause(d time.Duration) {
 	}
 }
 
-// Finish ends the load and judges its history: producers stop and get their last answers, the groups read what is left, and the
-// audit reads everything. The error says what clients saw that they should not, or what did not happen before ctx ended; without
-// a report the history can't be read.
+// Finish stops the workload and checks its history: producers stop and await their last responses, groups catch up, and
+// the audit reads all records. The error reports unexpected client errors and steps that did not complete before ctx
+// was done. A nil report means that the history is unreadable.
 func (w *Workload) Finish(ctx context.Context) (*history.Report, error) {
-	w.Note("producers are told to stop")
+	w.Note("stopping producers")
 	close(w.stop)
 	w.producers.Wait()
-	w.Note("groups read what is left")
+	w.Note("draining groups")
 	err := w.drain(ctx)
-	w.Note("the audit begins")
-	if audited := w.audit(ctx); audited != nil { // transactional senders must still be there to be asked
-		err = errors.Join(err, fmt.Errorf("the audit: %w", audited))
+	w.Note("starting audit")
+	if audited := w.audit(ctx); audited != nil { // transactional producers must stay up for transaction checks
+		err = errors.Join(err, fmt.Errorf("audit: %w", audited))
 	}
 	if written := w.halt(); written != nil {
 		return nil, written
@@ -226,14 +226,14 @@ func (w *Workload) Finish(ctx context.Context) (*history.Report, error) {
 	return report, errors.Join(append(slices.Clone(w.problems), err, unread)...)
 }
 
-// promise notes that a record will be there, nobody knows where.
+// expect notes that a record must appear, at an unknown position.
 func (w *Workload) promise(r history.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.promised[r] = true
 }
 
-// kept notes that a record is there, and returns how many are still awaited.
+// markFound notes that a record was found, and returns the number still expected.
 func (w *Workload) kept(r history.Record) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -241,16 +241,17 @@ func (w *Workload) kept(r history.Record) int {
 	return len(w.promised)
 }
 
-// A Wave waits until every queue has taken a record that was sent after its beginning, and those of transactions have been in one since.
+// A Wave tracks write recovery. It completes when every queue has accepted a record sent after the wave started, in a
+// transaction for the transactional queues.
 type Wave struct {
 	since time.Time
-	done  chan struct{}          // closed when nothing is left
-	took  time.Duration          // until the last queue took a record outside of transactions
+	done  chan struct{}          // closed on completion
+	took  time.Duration          // until the last non-transactional queue accepted a record
 	left  map[history.Queue]bool // guarded by the workload's mu
-	txns  map[history.Queue]bool // the same of transactions
+	txns  map[history.Queue]bool // like left, for transactional queues
 }
 
-// Watch begins a wave, over the queues that Kafka clients write.
+// Watch starts a wave over the queues that Kafka clients write.
 func (w *Workload) Watch() *Wave {
 	wave := &Wave{since: time.Now(), done: make(chan struct{}), left: map[history.Queue]bool{}, txns: map[history.Queue]bool{}}
 	for p := range w.cfg.Partitions {
@@ -266,8 +267,8 @@ func (w *Workload) Watch() *Wave {
 	return wave
 }
 
-// Await returns how long after the wave's beginning the last queue took a record, when transactions are committed again, too. How long these
-// take is a matter of their clients.
+// Await waits for the wave to complete and returns the time until the last non-transactional queue accepted a record.
+// Transactions are awaited but not timed, because their recovery depends on the clients.
 func (w *Workload) Await(ctx context.Context, wave *Wave) (time.Duration, error) {
 	select {
 	case <-wave.done:
@@ -278,7 +279,7 @@ func (w *Workload) Await(ctx context.Context, wave *Wave) (time.Duration, error)
 	}
 }
 
-// flowed notes that a queue took a record.
+// noteWrite notes that a queue accepted a record.
 func (w *Workload) flowed(q history.Queue, sent time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -299,7 +300,7 @@ func (w *Workload) flowed(q history.Queue, sent time.Time) {
 
 func (wave *Wave) over() bool { return len(wave.left) == 0 && len(wave.txns) == 0 }
 
-// missing are the queues that a wave waits for.
+// missing returns the queues that a wave still waits for.
 func (w *Workload) missing(wave *Wave) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

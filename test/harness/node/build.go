@@ -12,17 +12,18 @@ import (
 // command is the package of the binary.
 const command = "github.com/duolog/duolog/cmd/duolog"
 
-// poison has the binary overwrite memory that nobody should look at any more.
+// poison is the linker flag that makes the binary overwrite released memory.
 const poison = "-X github.com/duolog/duolog/internal/memory.poison=on"
 
-// Binary is what Main has compiled. Start runs it unless it is told another one.
+// Binary is the binary that Main compiled, and the default for Start.
 var Binary string
 
 // Main runs the tests of a package that needs the binary:
 //
 //	func TestMain(m *testing.M) { node.Main(m) }
 //
-// It is compiled before the first test, whose time is not spent on that, without the race detector, as it is shipped but for poison.
+// The binary is compiled before the first test, so that no test is charged for the build. It is built like a release,
+// without the race detector, but with memory poisoning.
 func Main(m *testing.M) { os.Exit(withBinary(m)) }
 
 func withBinary(m *testing.M) int {
@@ -31,7 +32,7 @@ func withBinary(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that stays does no harm
+	defer func() { _ = os.RemoveAll(dir) }() // a leftover temporary directory is harmless
 	if Binary, err = build(dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -39,8 +40,8 @@ func withBinary(m *testing.M) int {
 	return m.Run()
 }
 
-// build compiles the binary into dir. `go run` keeps what it has linked for the next package that needs it, which `go build`
-// does not, and hands it to cp instead of running it.
+// build compiles the binary into dir. It uses `go run`, which unlike `go build` caches the linked binary for the next
+// package, and passes the binary to cp instead of running it.
 func build(dir string) (string, error) {
 	binary := filepath.Join(dir, "duolog")
 	run := exec.Command("go", "run", "-trimpath", "-ldflags", poison, "-exec", "cp", command, binary)
@@ -51,8 +52,8 @@ func build(dir string) (string, error) {
 	return binary, touchSources()
 }
 
-// touchSources opens what the binary is made of. go test repeats a stored result unless a file has changed that the test
-// depends on, and of what another process compiles it sees only the files that are opened here.
+// touchSources opens the binary's source files to invalidate cached test results. go test only tracks files that the
+// test process opens, not those that a subprocess compiles.
 func touchSources() error {
 	const files = `{{with .Module}}{{if .Main}}{{.GoMod}}{{range $.GoFiles}}
 {{$.Dir}}/{{.}}{{end}}{{range $.EmbedFiles}}

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// StartCluster runs nodes 1 to count as one cluster, each with its own directory below o.DataDir, and waits until all are
-// ready. Their addresses are free ones of 127.0.0.1; node.Start(ctx, n.Again()) starts one of them as it was.
+// StartCluster runs nodes 1 to count as one cluster on free ports of 127.0.0.1, each with its own directory below
+// o.DataDir, and waits until all are ready. node.Start(ctx, n.Again()) restarts a node.
 func StartCluster(ctx context.Context, o Options, count int) ([]*Node, error) {
 	controllers, err := FreeAddresses(count)
 	if err != nil {
@@ -23,8 +23,8 @@ func StartCluster(ctx context.Context, o Options, count int) ([]*Node, error) {
 	return StartAll(ctx, all)
 }
 
-// Members are options for the nodes of a cluster that reach each other at these addresses, node 1 at the first. Their other
-// listeners have free ports; whoever wants others changes them before the start.
+// Members returns options for the nodes of a cluster with the given controller addresses, starting with node 1. Other
+// listeners use free ports, which the caller may change before starting the nodes.
 func Members(o Options, controllers []string) ([]Options, error) {
 	var voters []string
 	for i, address := range controllers {
@@ -44,7 +44,7 @@ func Members(o Options, controllers []string) ([]Options, error) {
 	return all, nil
 }
 
-// StartAll starts nodes at once, as the members of a new cluster must be. If one of them does not start, none is left.
+// StartAll starts nodes concurrently, as a new cluster requires. If one fails to start, all are stopped.
 func StartAll(ctx context.Context, all []Options) ([]*Node, error) {
 	nodes, errs := make([]*Node, len(all)), make([]error, len(all))
 	var starting sync.WaitGroup
@@ -63,7 +63,7 @@ func StartAll(ctx context.Context, all []Options) ([]*Node, error) {
 	return nodes, nil
 }
 
-// StopAll ends nodes at once, each as a supervisor does.
+// StopAll stops nodes gracefully and concurrently.
 func StopAll(nodes []*Node) error {
 	errs := make([]error, len(nodes))
 	var stopping sync.WaitGroup

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// argv is the command that becomes the node.
+// argv returns the node's command line.
 func (o *Options) argv() []string {
 	argv := append(slices.Clone(o.Within), o.Binary, "start", "--data-dir", o.DataDir, "--listeners", o.Listeners)
 	return append(argv, o.Args...)
 }
 
-// Command starts the node by hand, in a shell.
+// Command returns a shell command that starts the node manually.
 func (o *Options) Command() string {
 	words := o.argv()
 	for i, word := range words {

@@ -1,6 +1,6 @@
-// Package node runs the real binary as a process, for the tests, the demo and the benchmark that need one: it starts it on
-// free ports of 127.0.0.1, waits until it says that it is ready, kills it as a power switch would, starts it again on the
-// same ports, and reads what it costs from /proc.
+// Package node runs the duolog binary as a process for tests, the demo and benchmarks. It starts a node on free ports
+// of 127.0.0.1, waits until it is ready, kills it, restarts it on the same ports, and reads its resource usage from
+// /proc.
 //
 //	func TestMain(m *testing.M) { node.Main(m) }
 //	…
@@ -10,5 +10,5 @@
 //	n, err = node.Start(ctx, n.Again())
 //	err = n.Stop()
 //
-// It knows the start-up lines of `duolog start` and nothing else of it.
+// It depends only on the startup output of `duolog start`.
 package node

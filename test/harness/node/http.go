@@ -10,7 +10,7 @@ import (
 	"strconv"
 )
 
-// Get reads a page of a node's HTTP listener. Any status but 200 is an error that holds the page.
+// Get fetches a path from a node's HTTP listener. Any status other than 200 is an error that includes the body.
 func Get(ctx context.Context, address, path string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
@@ -20,7 +20,7 @@ func Get(ctx context.Context, address, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = response.Body.Close() }() // only read
+	defer func() { _ = response.Body.Close() }() // read-only
 	page, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %s: %s", path, response.Status, bytes.TrimSpace(page))
@@ -28,7 +28,7 @@ func Get(ctx context.Context, address, path string) ([]byte, error) {
 	return page, err
 }
 
-// Metrics reads metrics of a node, each by its name with its labels, in the order of the names.
+// Metrics returns the values of a node's metrics, in the order of names. Each name includes its labels.
 func Metrics(ctx context.Context, address string, names ...string) ([]float64, error) {
 	page, err := Get(ctx, address, "/metrics")
 	if err != nil {
@@ -45,7 +45,7 @@ func Metrics(ctx context.Context, address string, names ...string) ([]float64, e
 		}
 	}
 	if found < len(names) {
-		return nil, fmt.Errorf("of the metrics %v the node shows %d", names, found)
+		return nil, fmt.Errorf("requested metrics %v, but the node exports only %d of them", names, found)
 	}
 	return values, nil
 }

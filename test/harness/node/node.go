@@ -15,22 +15,22 @@ import (
 	"time"
 )
 
-// Options say how to start a node.
+// Options configures a node.
 type Options struct {
-	Binary    string   // default: the one that Main has compiled
-	Within    []string // a command that becomes the node, like "ip netns exec NAME"; default none
+	Binary    string   // default: the binary that Main compiled
+	Within    []string // wrapper command that execs the node, such as "ip netns exec NAME"; default none
 	DataDir   string
 	Listeners string    // default: all protocols on free ports of 127.0.0.1
-	Args      []string  // further flags of `duolog start`
+	Args      []string  // additional flags of `duolog start`
 	Env       []string  // added to the environment
-	Log       io.Writer // also gets the node's standard error; may be nil
-	Older     bool      // the binary is of an older release, which may not know gRPC
+	Log       io.Writer // receives a copy of the node's standard error; may be nil
+	Older     bool      // the binary is an older build, which may lack gRPC
 }
 
-// shardPorts are left free behind a ROCKETMQ listener: each shard of a cluster has one of them.
+// shardPorts is the number of ports reserved after a ROCKETMQ listener, one per shard.
 const shardPorts = 6
 
-// FreeListeners are all protocols that clients speak, on FreeAddresses.
+// FreeListeners returns listeners for all client protocols on FreeAddresses.
 func FreeListeners() (string, error) {
 	a, err := FreeAddresses(5 + shardPorts)
 	if err != nil {
@@ -42,17 +42,17 @@ func FreeListeners() (string, error) {
 // Node is a running process of the binary.
 type Node struct {
 	Kafka, RocketMQ, NameServer, GRPC, HTTP string        // bound addresses
-	Ready                                   time.Duration // from the start of the process to its ready line
+	Ready                                   time.Duration // time from process start to the ready line
 
 	options Options
 	process *exec.Cmd
 	log     *tail
-	exited  chan struct{} // closed when the process is gone and exit is set
+	exited  chan struct{} // closed when the process has exited and exit is set
 	exit    error
 }
 
-// Start runs a node and waits for its ready line. When ctx ends before that, or the node ends, it is an error that holds
-// what the node wrote to standard error.
+// Start runs a node and waits for its ready line. If ctx is done or the node exits first, the error includes the node's
+// standard error.
 func Start(ctx context.Context, o Options) (*Node, error) {
 	if o.Listeners == "" {
 		var err error
@@ -86,14 +86,14 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		n.Ready = time.Since(began)
 		return n, n.readAddresses(line)
 	case <-n.exited:
-		return nil, fmt.Errorf("the node ended before it was ready: %w; it said: %s", n.exit, n.Log())
+		return nil, fmt.Errorf("node exited before it was ready: %w; stderr: %s", n.exit, n.Log())
 	case <-ctx.Done():
 		n.Kill()
-		return nil, fmt.Errorf("the node was not ready in time: %w; it said: %s", ctx.Err(), n.Log())
+		return nil, fmt.Errorf("node was not ready in time: %w; stderr: %s", ctx.Err(), n.Log())
 	}
 }
 
-// follow reads standard output until the process is gone.
+// follow reads standard output until the process exits.
 func (n *Node) follow(stdout io.Reader, ready chan<- string) {
 	lines := bufio.NewScanner(stdout)
 	for lines.Scan() {
@@ -102,12 +102,12 @@ func (n *Node) follow(stdout io.Reader, ready chan<- string) {
 			break
 		}
 	}
-	_, _ = io.Copy(io.Discard, stdout) // ends with the process
+	_, _ = io.Copy(io.Discard, stdout) // returns when the process exits
 	n.exit = n.process.Wait()
 	close(n.exited)
 }
 
-// readAddresses takes them from "ready in 84 ms PLAINTEXT=127.0.0.1:9092 …".
+// readAddresses parses the addresses from "ready in 84 ms PLAINTEXT=127.0.0.1:9092 …".
 func (n *Node) readAddresses(line string) error {
 	var listeners []string
 	for _, field := range strings.Fields(line) {
@@ -130,40 +130,40 @@ func (n *Node) readAddresses(line string) error {
 		}
 	}
 	if len(listeners) == 0 {
-		return fmt.Errorf("the ready line names no address: %q", line)
+		return fmt.Errorf("ready line contains no address: %q", line)
 	}
 	n.options.Listeners = strings.Join(listeners, ",")
 	return nil
 }
 
-// Again are the options to start the node as it was, on the same ports.
+// Again returns the options that restart the node on the same ports.
 func (n *Node) Again() Options { return n.options }
 
 // PID is the process id.
 func (n *Node) PID() int { return n.process.Process.Pid }
 
-// Exited is closed when the process is gone.
+// Exited returns a channel that is closed when the process has exited.
 func (n *Node) Exited() <-chan struct{} { return n.exited }
 
-// Log is the end of what the node wrote to standard error.
+// Log returns the tail of the node's standard error.
 func (n *Node) Log() string { return n.log.String() }
 
-// Kill ends the node at once (SIGKILL) and waits until it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
-	_ = n.process.Process.Kill() // fails only if it is gone already
+	_ = n.process.Process.Kill() // fails only if the process has exited
 	<-n.exited
 }
 
-// Pause stops the process where it is (SIGSTOP), as a machine does that hangs; Resume lets it go on.
+// Pause sends SIGSTOP to simulate a hung machine.
 func (n *Node) Pause() error { return n.process.Process.Signal(syscall.SIGSTOP) }
 
-// Resume ends a Pause.
+// Resume continues a paused process.
 func (n *Node) Resume() error { return n.process.Process.Signal(syscall.SIGCONT) }
 
 // stopTimeout is how long Stop lets a node drain before it kills it.
 const stopTimeout = 30 * time.Second
 
-// Stop ends the node as a supervisor does (SIGTERM) and waits. A node that does not end cleanly is an error.
+// Stop sends SIGTERM and waits for the process to exit. An unclean exit is an error.
 func (n *Node) Stop() error {
 	if err := n.process.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
@@ -172,10 +172,10 @@ func (n *Node) Stop() error {
 	case <-n.exited:
 	case <-time.After(stopTimeout):
 		n.Kill()
-		return fmt.Errorf("the node did not stop within %v; it said: %s", stopTimeout, n.Log())
+		return fmt.Errorf("node did not stop within %v; stderr: %s", stopTimeout, n.Log())
 	}
 	if n.exit != nil {
-		return fmt.Errorf("the node ended with: %w; it said: %s", n.exit, n.Log())
+		return fmt.Errorf("node exited: %w; stderr: %s", n.exit, n.Log())
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (n *Node) Stop() error {
 // tailBytes is how much of a node's standard error is kept.
 const tailBytes = 64 << 10
 
-// tail keeps the end of what is written to it.
+// tail is a writer that retains the last tailBytes bytes.
 type tail struct {
 	mu   sync.Mutex // guards kept
 	kept []byte

@@ -2,5 +2,5 @@ package node
 
 import "github.com/duolog/duolog/internal/loopback"
 
-// FreeAddresses are different ones of 127.0.0.1 that nobody uses, and that no node of another process gets.
+// FreeAddresses returns distinct unused addresses of 127.0.0.1, reserved against other test processes.
 func FreeAddresses(count int) ([]string, error) { return loopback.FreeAddresses(count) }

@@ -14,19 +14,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DieWithParent kills the node when the test that started it dies, however it dies. A Ctrl-C in the terminal does not reach the node
-// itself: it would take the signal of Stop for a second one, and end at once.
+// DieWithParent returns attributes that kill the node when the test process dies. The node gets its own process group
+// so that Ctrl-C does not reach it; otherwise it would treat Stop as a second signal and exit immediately.
 func DieWithParent() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
-// clockTicks per second is what /proc counts CPU time in; it is 100 on every architecture that Go runs on.
+// clockTicks is the number of /proc CPU time units per second. It is 100 on every architecture that Go supports.
 const clockTicks = 100
 
 // CPU is the processor time that the node has used so far, user and system.
 func (n *Node) CPU() (time.Duration, error) { return CPUOf(n.PID()) }
 
-// CPUOf is the same of any process.
+// CPUOf is CPU for any process.
 func CPUOf(pid int) (time.Duration, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -49,7 +49,7 @@ func CPUOf(pid int) (time.Duration, error) {
 	return time.Duration(ticks) * time.Second / clockTicks, nil
 }
 
-// RSS is the node's resident memory, and its highest so far, in bytes.
+// RSS returns the node's current and peak resident memory in bytes.
 func (n *Node) RSS() (now, peak int64, err error) { return MemoryOf(n.PID()) }
 
 // MemoryOf is RSS for any process.
@@ -63,7 +63,7 @@ func MemoryOf(pid int) (now, peak int64, err error) {
 		if len(fields) < 2 {
 			continue
 		}
-		kib, _ := strconv.ParseInt(fields[1], 10, 64) // other lines hold other things
+		kib, _ := strconv.ParseInt(fields[1], 10, 64) // only numeric lines are used
 		switch fields[0] {
 		case "VmRSS:":
 			now = kib << 10
@@ -74,16 +74,16 @@ func MemoryOf(pid int) (now, peak int64, err error) {
 	return now, peak, nil
 }
 
-// ForgetPeak has the highest resident memory of a process begin anew from what it has now.
+// ResetPeak resets the peak resident memory of a process to its current value.
 func ForgetPeak(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 
-// DropCaches makes the kernel forget the contents of the files below dir, so that what reads them next waits for the disk.
+// DropCaches evicts the files below dir from the page cache, so that the next read goes to disk.
 func DropCaches(dir string) error {
 	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // a server that runs deletes files
+			return nil // a running server deletes files
 		}
 		if err != nil || !entry.Type().IsRegular() {
 			return err
@@ -95,7 +95,7 @@ func DropCaches(dir string) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }() // nothing was written through it
+		defer func() { _ = f.Close() }() // no writes
 		if err := f.Sync(); err != nil {
 			return err
 		}

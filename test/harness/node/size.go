@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 )
 
-// SizeOf sums up the lengths of the files below dir, while some of them may go.
+// SizeOf returns the total size of the files below dir. It tolerates concurrent deletion.
 func SizeOf(dir string) (bytes int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // deleted while we look, which is what it is about
+			return nil // deleted during the walk
 		}
 		if err != nil || !entry.Type().IsRegular() {
 			return err

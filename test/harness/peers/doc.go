@@ -1,11 +1,11 @@
-// Package peers runs the originals, Apache Kafka and Apache RocketMQ, as processes on 127.0.0.1, so that what we answer can
-// be held against what they answer. Their jars come by package clients.
+// Package peers runs Apache Kafka and Apache RocketMQ as processes on 127.0.0.1, so that duolog's responses can be
+// compared with theirs. Package clients installs their jars.
 //
 //	kafka, err := peers.StartKafka(ctx, home, dir, 0)
 //	… kafka.Address …
 //	err = kafka.Stop()
 //
-// Every process has a folder of its own for data and logs, ends with the process that started it, and is stopped by its id.
-// It sets what keeps the originals small and quick on one machine, and the defaults that ours have too where a default
-// would be all that differs.
+// Each process has its own directory for data and logs, dies with its parent, and is stopped by process id. The
+// configuration keeps the servers small and fast on one machine, and uses duolog's defaults where a default would be
+// the only difference.
 package peers

@@ -20,8 +20,8 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// kafkaProperties are a node that is broker and controller. The largest message is our default; the rest lets few
-// nodes serve groups and transactions.
+// kafkaProperties configures a combined broker and controller. The message size limit matches duolog's default; the
+// other settings let a small cluster serve groups and transactions.
 const kafkaProperties = `process.roles=broker,controller
 node.id=%[1]d
 controller.quorum.bootstrap.servers=%[2]s
@@ -44,7 +44,7 @@ share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 `
 
-// quiet makes a server of Java log warnings only, to its standard output.
+// quiet makes a Java server log only warnings and errors, to standard output.
 const quiet = `status=ERROR
 appender.out.type=Console
 appender.out.name=out
@@ -54,8 +54,8 @@ rootLogger.level=WARN
 rootLogger.appenderRef.out.ref=out
 `
 
-// StartKafka formats a data folder below dir and runs Apache Kafka on it. A port of 0 is any free one.
-// Settings are further lines of its configuration; they win. {broker} and {controller} stand for the addresses of its listeners.
+// StartKafka formats a data directory below dir and runs Apache Kafka on it. Port 0 selects a free port. Settings are
+// additional configuration lines that take precedence; {broker} and {controller} expand to the listener addresses.
 func StartKafka(ctx context.Context, home *clients.Home, dir string, wanted int, settings ...string) (*Process, error) {
 	nodes, err := startKafkas(ctx, home, filepath.Join(dir, "kafka"), 1, wanted, settings...)
 	if err != nil {
@@ -64,12 +64,12 @@ func StartKafka(ctx context.Context, home *clients.Home, dir string, wanted int,
 	return nodes[0], nil
 }
 
-// StartKafkaCluster runs nodes of Apache Kafka with a replica of everything on each. Settings are as in StartKafka.
+// StartKafkaCluster runs an Apache Kafka cluster that replicates to every node. Settings are as in StartKafka.
 func StartKafkaCluster(ctx context.Context, home *clients.Home, dir string, count int, settings ...string) ([]*Process, error) {
 	return startKafkas(ctx, home, filepath.Join(dir, "kafka-cluster"), count, 0, settings...)
 }
 
-// kafkaID is an id as Kafka wants it: 16 bytes in base64.
+// kafkaID returns an id in Kafka's format: 16 bytes in base64.
 func kafkaID(what string, number int) string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "duolog-%4s-%04d", what, number))
 }
@@ -107,7 +107,7 @@ func startKafkas(ctx context.Context, home *clients.Home, dir string, count, wan
 				"kafka.tools.StorageTool", "format", "-t", kafkaID("peer", 1), "-c", conf, "--initial-controllers", strings.Join(voters, ","),
 			})
 			if out, err := exec.CommandContext(ctx, "java", format...).CombinedOutput(); err != nil {
-				errs[i] = fmt.Errorf("format Kafka's folder: %w: %s", err, out)
+				errs[i] = fmt.Errorf("format Kafka's data directory: %w: %s", err, out)
 				return
 			}
 			args := slices.Concat([]string{"-Xms512m", "-Xmx1g", "-XX:+UseG1GC"}, flags, []string{"kafka.Kafka", conf})
@@ -124,8 +124,8 @@ func startKafkas(ctx context.Context, home *clients.Home, dir string, count, wan
 	return nodes, nil
 }
 
-// warmUp commits an offset until that succeeds: the first group makes Kafka create its topic of offsets, and some clients
-// give up before it has.
+// warmUp retries an offset commit until it succeeds. The first group makes Kafka create its offsets topic, and some
+// clients time out before that completes.
 func warmUp(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()

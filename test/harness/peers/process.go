@@ -19,22 +19,22 @@ import (
 // Process is a running server.
 type Process struct {
 	Name    string
-	Address string // where clients reach it
-	Log     string // the file with what it said
+	Address string // client address
+	Log     string // path of the output file
 
 	command *exec.Cmd
 	env     []string
-	exited  chan struct{} // closed when it is gone and exit is set
+	exited  chan struct{} // closed when the process has exited and exit is set
 	exit    error
 }
 
-// startTimeout is how long a server may take to answer connections, stopTimeout how long to end.
+// startTimeout limits the wait for a server to accept connections, stopTimeout the wait for it to exit.
 const (
 	startTimeout = 4 * time.Minute
 	stopTimeout  = 30 * time.Second
 )
 
-// start runs a JVM in dir and waits until something accepts connections at address.
+// start runs a JVM in dir and waits until address accepts connections.
 func start(ctx context.Context, name, address, dir string, env, args []string) (*Process, error) {
 	p := &Process{Name: name, Address: address, Log: filepath.Join(dir, name+".out"), env: env, exited: make(chan struct{})}
 	log, err := os.Create(p.Log)
@@ -46,7 +46,7 @@ func start(ctx context.Context, name, address, dir string, env, args []string) (
 	p.command.Stdout, p.command.Stderr = log, log
 	p.command.SysProcAttr = node.DieWithParent()
 	err = p.command.Start()
-	_ = log.Close() // the process has its own
+	_ = log.Close() // the process has its own descriptor
 	if err != nil {
 		return nil, err
 	}
@@ -57,14 +57,14 @@ func start(ctx context.Context, name, address, dir string, env, args []string) (
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := p.accepts(ctx); err != nil {
-		_ = p.command.Process.Kill() // it may be gone
+		_ = p.command.Process.Kill() // it may have exited
 		<-p.exited
 		return nil, err
 	}
 	return p, nil
 }
 
-// Again starts a server that has stopped, as it was.
+// Again restarts a stopped server with the same configuration.
 func (p *Process) Again(ctx context.Context) (*Process, error) {
 	return start(ctx, p.Name, p.Address, p.command.Dir, p.env, p.command.Args[1:])
 }
@@ -72,7 +72,7 @@ func (p *Process) Again(ctx context.Context) (*Process, error) {
 // PID is the process id.
 func (p *Process) PID() int { return p.command.Process.Pid }
 
-// accepts waits until the address takes a connection.
+// accepts waits until the address accepts a connection.
 func (p *Process) accepts(ctx context.Context) error {
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()
@@ -84,22 +84,22 @@ func (p *Process) accepts(ctx context.Context) error {
 		select {
 		case <-again.C:
 		case <-p.exited:
-			return fmt.Errorf("%s ended before it took connections: %w; it said: %s", p.Name, p.exit, p.tail())
+			return fmt.Errorf("%s exited before accepting connections: %w; output: %s", p.Name, p.exit, p.tail())
 		case <-ctx.Done():
-			return fmt.Errorf("%s does not take connections: %w; it said: %s", p.Name, ctx.Err(), p.tail())
+			return fmt.Errorf("%s does not accept connections: %w; output: %s", p.Name, ctx.Err(), p.tail())
 		}
 	}
 }
 
-// tail is the end of what the server said.
+// tail returns the end of the server's output.
 func (p *Process) tail() []byte {
-	text, _ := os.ReadFile(p.Log) // only ever part of another error
+	text, _ := os.ReadFile(p.Log) // best effort, for an error message
 	return bytes.TrimSpace(text[max(0, len(text)-4000):])
 }
 
-// Stop ends the server as a supervisor does, and by force when it takes too long.
+// Stop stops the server gracefully, and kills it after stopTimeout.
 func (p *Process) Stop() error {
-	_ = p.command.Process.Signal(syscall.SIGTERM) // it may be gone
+	_ = p.command.Process.Signal(syscall.SIGTERM) // it may have exited
 	select {
 	case <-p.exited:
 		return nil
@@ -110,7 +110,7 @@ func (p *Process) Stop() error {
 	}
 }
 
-// StopAll ends servers at once; those that are nil never ran.
+// StopAll stops servers concurrently and skips nil entries.
 func StopAll(all []*Process) error {
 	errs := make([]error, len(all))
 	var stopping sync.WaitGroup
@@ -123,7 +123,7 @@ func StopAll(all []*Process) error {
 	return errors.Join(errs...)
 }
 
-// port is the wanted one, or, if that is 0, one that nobody listens on now.
+// port returns wanted, or a free port if wanted is 0.
 func port(wanted int) (int, error) {
 	if wanted != 0 {
 		return wanted, nil

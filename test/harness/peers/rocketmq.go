@@ -16,9 +16,9 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// brokerConf is a broker that makes topics and groups when it is asked for them, and asks about transactions soon, though not
-// before it can have noted what was decided. On a busy machine it answers late rather than with an error. It keeps to the loopback
-// address as far as it can: its port for followers takes no address.
+// brokerConf configures a broker that auto-creates topics and groups, and checks transactions early, but not before it
+// can have recorded the decision. Fast failure is disabled for busy machines. It binds to loopback where possible; the
+// replication port has no address setting.
 const brokerConf = `brokerClusterName=DefaultCluster
 brokerName=broker-0
 brokerId=0
@@ -47,8 +47,8 @@ type RocketMQ struct {
 	NameServer, Broker *Process
 }
 
-// StartRocketMQ runs a name server at the wanted port (0: any free one) and a broker, with their data below dir.
-// Settings are further lines of the broker's configuration; they win.
+// StartRocketMQ runs a name server on the wanted port (0 for a free one) and a broker, with their data below dir.
+// Settings are additional broker configuration lines that take precedence.
 func StartRocketMQ(ctx context.Context, home *clients.Home, dir string, wanted int, settings ...string) (*RocketMQ, error) {
 	dir = filepath.Join(dir, "rocketmq")
 	store := filepath.Join(dir, "store")
@@ -88,20 +88,20 @@ func StartRocketMQ(ctx context.Context, home *clients.Home, dir string, wanted i
 	return &r, nil
 }
 
-// warmUp waits until the name server knows the broker: before, clients get no route and give up.
+// warmUp waits until the broker has registered with the name server. Until then, clients get no route and fail.
 func (r *RocketMQ) warmUp(ctx context.Context) error {
-	rlog.SetLogLevel("fatal") // the client tells its life at length
+	rlog.SetLogLevel("fatal") // the client is verbose
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	a, err := admin.NewAdmin(admin.WithResolver(primitive.NewPassthroughResolver([]string{r.NameServer.Address})))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = a.Close() }() // it was only asked
+	defer func() { _ = a.Close() }() // only used for queries
 	again := time.NewTicker(200 * time.Millisecond)
 	defer again.Stop()
 	for {
-		// The topic after which the broker models those that it makes by itself.
+		// TBW102 is the template for auto-created topics.
 		queues, err := a.FetchPublishMessageQueues(ctx, "TBW102")
 		if err == nil && len(queues) > 0 {
 			return nil
@@ -114,10 +114,10 @@ func (r *RocketMQ) warmUp(ctx context.Context) error {
 	}
 }
 
-// Stop ends both.
+// Stop stops the broker and the name server.
 func (r *RocketMQ) Stop() error { return errors.Join(r.Broker.Stop(), r.NameServer.Stop()) }
 
-// rocketmqFlags open what RocketMQ reaches into, and keep what it writes to the home folder in dir.
+// rocketmqFlags returns JVM flags that open the modules RocketMQ needs and redirect its home directory to dir.
 func rocketmqFlags(home *clients.Home, dir, class, conf string) []string {
 	flags := []string{"-XX:+UseG1GC", "-Djava.net.preferIPv4Stack=true", "-Duser.home=" + dir}
 	for _, pkg := range []string{"java.lang", "java.nio", "java.util"} {
@@ -128,7 +128,8 @@ func rocketmqFlags(home *clients.Home, dir, class, conf string) []string {
 	return append(flags, "-cp", home.RocketMQ+"/*", class, "-c", filepath.Join(dir, conf))
 }
 
-// StartProxy runs RocketMQ's proxy, which serves gRPC clients. Its ports take no address. Settings are further members of its configuration, in JSON.
+// StartProxy runs RocketMQ's proxy, which serves gRPC clients. Its ports have no address setting. Settings are
+// additional JSON members of its configuration.
 func StartProxy(ctx context.Context, home *clients.Home, dir string, r *RocketMQ, settings ...string) (*Process, error) {
 	dir = filepath.Join(dir, "rocketmq")
 	var ports [2]int

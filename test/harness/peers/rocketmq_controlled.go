@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/test/harness/clients"
 )
 
-// controllerConf is a name server that is the controller, too.
+// controllerConf configures a name server with an embedded controller.
 const controllerConf = `listenPort=%d
 bindAddress=127.0.0.1
 enableControllerInNamesrv=true
@@ -20,7 +20,8 @@ controllerDLegerPeers=n0-%s
 controllerDLegerSelfId=n0
 `
 
-// controlledConf is a broker that the controller does not take for dead on a busy machine.
+// controlledConf configures a broker with long timeouts, so that the controller does not declare it dead on a busy
+// machine.
 const controlledConf = `enableControllerMode=true
 controllerAddr=%s
 controllerHeartBeatTimeoutMills=300000
@@ -33,10 +34,11 @@ haHousekeepingInterval=300000
 type ControlledRocketMQ struct {
 	RocketMQ
 	Slave      *Process
-	Controller string // its address
+	Controller string // controller address
 }
 
-// StartControlledRocketMQ runs it with its data below dir. Settings are further lines of the brokers' configuration. It is not for measurements.
+// StartControlledRocketMQ runs RocketMQ in controller mode with its data below dir. Settings are additional broker
+// configuration lines. It is not suitable for benchmarks.
 func StartControlledRocketMQ(ctx context.Context, home *clients.Home, dir string, settings ...string) (*ControlledRocketMQ, error) {
 	var ports [6]int
 	var err error
@@ -75,7 +77,7 @@ func StartControlledRocketMQ(ctx context.Context, home *clients.Home, dir string
 	return r, nil
 }
 
-// Stop ends all three.
+// Stop stops both brokers and the name server.
 func (r *ControlledRocketMQ) Stop() error {
 	return errors.Join(StopAll([]*Process{r.Broker, r.Slave}), StopAll([]*Process{r.NameServer}))
 }

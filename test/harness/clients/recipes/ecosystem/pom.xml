@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Programs that people run around Kafka: Connect with its file connectors and Debezium, MirrorMaker 2, and Streams' word count. -->
+<!-- Kafka ecosystem tools: Connect with its file connectors and Debezium, MirrorMaker 2, and Streams' word count. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>com.github.duolog.conformance</groupId>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache RocketMQ's Java client of the remoting protocol, of the line 5. -->
+<!-- Apache RocketMQ's Java client of the remoting protocol, version 5.x. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>com.github.duolog.conformance</groupId>

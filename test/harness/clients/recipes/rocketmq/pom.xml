@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache RocketMQ's own servers and tools, for `make peers`. 5.5.1 is not whole in Maven Central. -->
+<!-- Apache RocketMQ's own servers and tools, for `make peers`. 5.5.1 is incomplete in Maven Central. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>com.github.duolog.conformance</groupId>
