@@ -32,19 +32,19 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// secretMark is in every secret that the tests choose.
+// secretMark is a substring of every secret that the tests use.
 const secretMark = "t0p-s3cret"
 
 const firstPassword, secondPassword = "first-" + secretMark, "second-" + secretMark
 
-// closed is a cluster whose clients have to show who they are, except at the first listener for Kafka's.
+// securedCluster requires client authentication on all listeners except the first Kafka listener.
 type closed struct {
 	cluster
 	ctx           context.Context
 	dir           string
 	ca            *authority.Authority
 	logins, https []string     // addresses by node
-	log           logtext.Text // of all nodes
+	log           logtext.Text // combined log of all nodes
 }
 
 func startClosed(t *testing.T, count int) *closed {
@@ -77,7 +77,7 @@ func startClosed(t *testing.T, count int) *closed {
 	return c
 }
 
-// file replaces one at once, and returns its path.
+// file replaces a file atomically and returns its path.
 func (c *closed) file(name, text string) string {
 	path := filepath.Join(c.dir, name)
 	must.OK(c.t, errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)))
@@ -102,7 +102,7 @@ func (c *closed) until(what string, holds func() error) {
 	c.t.Fatalf("%s: %v", what, err)
 }
 
-// everywhere waits until each node answers with an error that has a text, or with none for "".
+// everywhere waits until the call fails on each node with an error containing want, or succeeds if want is "".
 func (c *closed) everywhere(what, want string, ask func(node int) error) {
 	c.t.Helper()
 	for i := range c.nodes {
@@ -127,7 +127,7 @@ func (c *closed) tool(words ...string) ([]byte, error) {
 	return out, err
 }
 
-// change runs a command that may be repeated, when the metadata quorum has a leader.
+// change retries an idempotent command until the metadata quorum has a leader.
 func (c *closed) change(words ...string) {
 	c.t.Helper()
 	c.until(strings.Join(words, " "), func() error { _, err := c.tool(words...); return err })
@@ -137,7 +137,7 @@ func (c *closed) setPassword(password string) {
 	c.change("user", "add", "alice", "--rocketmq", "--password-file", c.file("password", password))
 }
 
-// dialer connects by TLS, with a key and its certificate unless these are "".
+// dialer returns a TLS dialer that presents the given key and certificate, or none for "".
 func (c *closed) dialer(own string) *tls.Dialer {
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM([]byte(c.ca.PEM))
@@ -149,7 +149,7 @@ func (c *closed) dialer(own string) *tls.Dialer {
 	return &tls.Dialer{Config: config}
 }
 
-// session is a client of Kafka's that talks to one node.
+// session is a Kafka client connected to one node.
 type session struct {
 	*kgo.Client
 	connections atomic.Int32
@@ -168,7 +168,7 @@ func (c *closed) logIn(node int, password string) *session {
 	return s
 }
 
-// describe needs Describe on the cluster, like byRemoting and byHTTPS.
+// describe requires Describe on the cluster, like byRemoting and byHTTPS.
 func (s *session) describe(ctx context.Context) error {
 	answer, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, s.SeedBrokers()[0])
 	if err != nil {
@@ -224,7 +224,8 @@ func (c *closed) byHTTPS(own string) func(int) error {
 	}
 }
 
-// TestChangesHoldOnAllNodes: rules, certificates and passwords change while the nodes run, and only connections of a removed user end.
+// TestSecurityChangesApplyToAllNodes checks that ACLs, certificates and passwords change at run time, and that only a
+// removed user's connections are closed.
 func TestChangesHoldOnAllNodes(t *testing.T) {
 	c := startClosed(t, members)
 	const refused, failed = "CLUSTER_AUTHORIZATION_FAILED", "SASL_AUTHENTICATION_FAILED"
@@ -238,7 +239,7 @@ func TestChangesHoldOnAllNodes(t *testing.T) {
 	others := []func(int) error{c.bySignature(firstPassword), c.byRemoting(own, client.Identity{}), c.byHTTPS(own)}
 	c.everywhere("no rule", refused, bySession)
 	for _, ask := range others {
-		c.everywhere("no rule", "may not", ask)
+		c.everywhere("no rule", "is not authorized to", ask)
 	}
 
 	c.change("acl", "add", "alice", "describe", "cluster")
@@ -273,7 +274,7 @@ func TestChangesHoldOnAllNodes(t *testing.T) {
 	c.everywhere("the new password", "", c.byLogin(secondPassword))
 	c.everywhere("the new secret key", "", c.bySignature(secondPassword))
 	c.everywhere("the old password", failed, c.byLogin(firstPassword))
-	c.everywhere("the old secret key", "does not fit", c.bySignature(firstPassword))
+	c.everywhere("the old secret key", "signature verification failed", c.bySignature(firstPassword))
 	c.change("acl", "add", "alice", "describe", "cluster", "--deny")
 	c.everywhere("a rule that denies", refused, bySession)
 	for i, s := range open {
@@ -283,7 +284,7 @@ func TestChangesHoldOnAllNodes(t *testing.T) {
 	}
 
 	c.until("the user is removed", func() error {
-		_, removing := c.tool("user", "remove", "alice") // it may have acted although it fails
+		_, removing := c.tool("user", "remove", "alice") // may take effect despite an error
 		if users, err := c.tool("user", "list"); err != nil || bytes.Contains(users, []byte("alice")) {
 			return fmt.Errorf("%s: %w", users, errors.Join(removing, err))
 		}

@@ -27,11 +27,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	rlog.SetLogLevel("fatal") // the RocketMQ client logs much
+	rlog.SetLogLevel("fatal") // the RocketMQ client is verbose
 	node.Main(m)
 }
 
-// stepsOf are those of the page: the settings and commands that stand there, by what it calls them.
+// stepsOf returns the settings and commands in docs/security.md, keyed by code block label.
 func stepsOf(t *testing.T) map[string]string {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/security.md")
@@ -45,10 +45,10 @@ func stepsOf(t *testing.T) map[string]string {
 	return steps
 }
 
-// members is how many nodes the cluster has.
+// members is the cluster size.
 const members = 3
 
-// cluster is the one that is closed, and who uses it.
+// cluster is the cluster being secured, with its workload.
 type cluster struct {
 	t     *testing.T
 	nodes []*node.Node
@@ -87,14 +87,14 @@ func (c *cluster) kill() {
 	}
 }
 
-// flows waits until every queue has been written to once more.
+// awaitWrites waits until every queue has accepted another write.
 func (c *cluster) flows(ctx context.Context) {
 	c.t.Helper()
 	_, err := c.load.Await(ctx, c.load.Watch())
 	must.OK(c.t, err)
 }
 
-// restart changes how a node is started.
+// restart restarts a node with changed options.
 func (c *cluster) restart(ctx context.Context, i int, change func(o *node.Options)) {
 	c.t.Helper()
 	must.OK(c.t, c.nodes[i].Stop())
@@ -105,7 +105,7 @@ func (c *cluster) restart(ctx context.Context, i int, change func(o *node.Option
 	c.nodes[i] = n
 }
 
-// duolog runs a command of the page.
+// duolog runs a documented command.
 func (c *cluster) duolog(address string, words ...string) string {
 	c.t.Helper()
 	out, err := exec.Command(node.Binary, append(words, "--bootstrap", address)...).CombinedOutput()
@@ -115,8 +115,8 @@ func (c *cluster) duolog(address string, words ...string) string {
 	return string(out)
 }
 
-// TestAnOpenClusterIsClosed: clients of both protocols use the cluster while it learns who is who, and in the end only users get in, who may do what
-// their rules say.
+// TestSecureOpenCluster enables authentication while clients of both protocols use the cluster. Afterwards only
+// authenticated users can connect, and ACLs are enforced.
 func TestAnOpenClusterIsClosed(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute)
 	defer cancel()
@@ -175,7 +175,7 @@ func TestAnOpenClusterIsClosed(t *testing.T) {
 	write := func(user, password string) error {
 		client, err := kgo.NewClient(kgo.SeedBrokers(secured...), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.AllowAutoTopicCreation(),
 			kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.RetryTimeout(0), kgo.DisableIdempotentWrite(),
-			kgo.UnknownTopicRetries(-1)) // the topic is made when the restarted nodes have heard of each other
+			kgo.UnknownTopicRetries(-1)) // the topic is created once the restarted nodes see each other
 		must.OK(t, err)
 		defer client.Close()
 		if err := client.Ping(ctx); err != nil {

@@ -1,3 +1,3 @@
-// Package closing follows docs/security.md#close-an-open-cluster with a cluster that clients use meanwhile. It also checks that a closed cluster takes new
-// certificates, passwords and rules on all nodes, and that it shows no secret.
+// Package closing runs the procedure in docs/security.md#close-an-open-cluster against a cluster under client load. It
+// also checks that a secured cluster applies new certificates, passwords and ACLs on all nodes and exposes no secrets.
 package closing

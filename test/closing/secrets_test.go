@@ -22,7 +22,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// addSalted adds a user as Kafka's tools do, and returns what is sent and what is kept of the password.
+// addSalted adds a user as Kafka's tools do, and returns the transmitted and stored values derived from the password.
 func (c *closed) addSalted() []string {
 	salt := []byte("the salt of this test")
 	salted, err := scram.Salted(scram.SHA256, firstPassword, salt, scram.MinIterations)
@@ -37,7 +37,8 @@ func (c *closed) addSalted() []string {
 	return []string{string(salted), string(kept.StoredKey), string(kept.ServerKey)}
 }
 
-// TestNoSecretIsShown: after logins with right and wrong passwords, nothing that a node tells has a password or a key, in any usual spelling.
+// TestSecretsNotExposed checks that, after successful and failed authentication, no node output contains a password or
+// key in any common encoding.
 func TestNoSecretIsShown(t *testing.T) {
 	c := startClosed(t, 1)
 	n := c.nodes[0]
@@ -61,7 +62,7 @@ func TestNoSecretIsShown(t *testing.T) {
 	c.change("acl", "add", "alice", "all", "cluster")
 	c.everywhere("a login", "", c.byLogin(firstPassword))
 	c.everywhere("a wrong password", "SASL_AUTHENTICATION_FAILED", c.byLogin(secondPassword))
-	c.everywhere("a wrong secret key", "does not fit", c.bySignature(secondPassword))
+	c.everywhere("a wrong secret key", "signature verification failed", c.bySignature(secondPassword))
 
 	const setting = "ssl.keystore.password"
 	checked := c.file("checked.properties", "listeners=SSL://127.0.0.1:0\nssl.keystore.location="+filepath.Join(c.dir, "node.pem")+"\n"+setting+"="+secretMark)
@@ -69,7 +70,7 @@ func TestNoSecretIsShown(t *testing.T) {
 		"config get": setting, "config get -o json": setting, "config diff": setting, "config explain " + setting: setting,
 		"config set " + setting + "=" + secondPassword: setting, "config check " + checked: setting, "user list -o json": "bob",
 	} {
-		out, _ := c.tool(strings.Fields(command)...) // a refusal is searched, too
+		out, _ := c.tool(strings.Fields(command)...) // error output is searched too
 		search(command, out, has)
 	}
 	for code, has := range map[remoting.RequestCode]string{remoting.GetBrokerConfig: "super.users", remoting.GetNameServerConfig: "=", remoting.AuthListUser: "bob"} {
@@ -80,7 +81,7 @@ func TestNoSecretIsShown(t *testing.T) {
 	for path, has := range map[string]string{
 		"/metrics": "duolog_", "/debug/pprof/goroutine?debug=2": "goroutine", "/debug/pprof/heap?debug=1": "heap profile", "/debug/pprof/cmdline": "",
 	} {
-		page, _ := node.Get(c.ctx, n.HTTP, path) // the command line has a secret, and is not served
+		page, _ := node.Get(c.ctx, n.HTTP, path) // the command line contains a secret and is not served
 		search(path, page, has)
 	}
 	must.OK(t, n.Stop())
@@ -90,7 +91,7 @@ func TestNoSecretIsShown(t *testing.T) {
 		must.OK(t, err)
 		search("log dump "+flags, out, "bob")
 	}
-	secrets = []string{secretMark} // the files have what passwords are checked by
+	secrets = []string{secretMark} // the files contain password verifiers
 	must.OK(t, filepath.WalkDir(filepath.Join(n.Again().DataDir, "metadata"), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

@@ -15,7 +15,8 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// TestBackupOfCorruptReplica: the backup comes from a healthy replica, and the corrupt one learns of its state.
+// TestBackupOfCorruptReplica checks that the backup is taken from a healthy replica, and that the corrupt replica
+// detects its corruption.
 func TestBackupOfCorruptReplica(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

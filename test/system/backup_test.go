@@ -23,11 +23,11 @@ import (
 
 const backupPartitions = 6
 
-// writer writes numbered records until its context ends, and commits a group's progress to the end of each partition.
+// writer writes numbered records until its context is done, and commits each partition's end offset for a group.
 type writer struct {
 	client *kgo.Client
 	mu     sync.Mutex
-	acked  int // all below are acknowledged
+	acked  int // all lower numbers are acknowledged
 	grown  chan struct{}
 }
 
@@ -48,7 +48,7 @@ func (w *writer) run(ctx context.Context) {
 				offsets.AddOffset(topic, r.Partition, r.Offset+1, -1)
 			}
 		}
-		_, _ = admin.CommitOffsets(ctx, group, offsets) // the next round says it again
+		_, _ = admin.CommitOffsets(ctx, group, offsets) // the next round commits again
 		w.mu.Lock()
 		next += len(records)
 		w.acked = next
@@ -58,7 +58,7 @@ func (w *writer) run(ctx context.Context) {
 	}
 }
 
-// await returns how many records are acknowledged, once there are so many more than a moment ago.
+// await waits for more additional acknowledgements and returns the total.
 func (w *writer) await(t *testing.T, more int) int {
 	t.Helper()
 	w.mu.Lock()
@@ -88,7 +88,8 @@ func backUp(t *testing.T, dir string, from *node.Node) (m made) {
 	return m
 }
 
-// TestBackup: whatever was acknowledged before a backup began is there again, once, for clients of both protocols, on one node or on three.
+// TestBackup checks that every record acknowledged before a backup is restored exactly once, for both protocols, on one
+// node and on three.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
@@ -125,7 +126,7 @@ func TestBackup(t *testing.T) {
 
 			back := comeBack(ctx, t, dir, size)
 			readAll(ctx, t, back, before)
-			if size > 1 { // any of them may go
+			if size > 1 { // the cluster survives the loss of any node
 				back[0].Kill()
 				readAll(ctx, t, back[1:], before)
 			}
@@ -133,7 +134,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// comeBack restores the newest backup to node 1 and has others join it, until every partition has as many replicas.
+// restoreCluster restores the latest backup to node 1 and adds nodes until every partition has size replicas.
 func comeBack(ctx context.Context, t *testing.T, dir string, size int) []*node.Node {
 	t.Helper()
 	addresses, err := node.FreeAddresses(size)
@@ -167,7 +168,7 @@ func comeBack(ctx context.Context, t *testing.T, dir string, size int) []*node.N
 	return nodes
 }
 
-// readAll reads the topic by both protocols: records up to a number are there once.
+// readAll reads the topic over both protocols and checks that the first wanted records appear exactly once.
 func readAll(ctx context.Context, t *testing.T, nodes []*node.Node, wanted int) {
 	t.Helper()
 	admin := kadm.NewClient(connect(t, kafkaOf(nodes[:1])))
@@ -210,7 +211,8 @@ func readAll(ctx context.Context, t *testing.T, nodes []*node.Node, wanted int) 
 	compare(t, "RocketMQ", byRocketMQ, wanted)
 }
 
-// compare wants the first records once; what was written after the backup began may be there, or not.
+// compare checks that the first wanted records appear exactly once. Records written after the backup began are
+// optional.
 func compare(t *testing.T, protocol string, found *history.Tally, wanted int) {
 	t.Helper()
 	if n := found.Again(); n > 0 {

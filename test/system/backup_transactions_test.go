@@ -13,8 +13,8 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// TestBackupOfTransactions: the shards of a backup are copied at different moments, so that a partition may have a transaction of which its
-// coordinator does not know, or no more. None of them holds up readers of what is committed for ever.
+// TestBackupOfTransactions checks that no restored transaction blocks read_committed consumers indefinitely. Shards are
+// copied at different times, so a partition may contain a transaction that is unknown to its coordinator.
 func TestBackupOfTransactions(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -32,7 +32,7 @@ type rackedCluster struct {
 
 func newRackedCluster(t *testing.T, args ...string) *rackedCluster {
 	c := &rackedCluster{cluster: &cluster{t: t}, args: args}
-	t.TempDir() // its removal is registered first, and so runs after the nodes have ended
+	t.TempDir() // registers its cleanup first, so that it runs after the nodes stop
 	t.Cleanup(c.end)
 	return c
 }
@@ -64,7 +64,7 @@ func (c *rackedCluster) add(ctx context.Context, ids ...int32) {
 	}
 }
 
-// imbalance describes what is wrong with the shards, as Kafka's metadata show them; "" if they are balanced.
+// imbalance describes any shard imbalance visible in Kafka metadata, or returns "".
 func (c *rackedCluster) imbalance(ctx context.Context, admin *kadm.Client, factor int, ids []int32) string {
 	topics, err := admin.ListTopicsWithInternal(ctx, "__consumer_offsets") // one partition on each shard
 	shards := topics["__consumer_offsets"].Partitions
@@ -172,8 +172,8 @@ func (c *rackedCluster) rebalance(args ...string) (r placement.Report) {
 	return r
 }
 
-// TestRebalanceCommand: with the balancer disabled only the command moves shards, and it respects an explicit
-// assignment until told otherwise. Five replicas are honoured once there are five nodes.
+// TestRebalanceCommand checks that with the balancer disabled only the command moves shards, and that it keeps an
+// explicit assignment until unpinned. A replication factor of five is reached once there are five nodes.
 func TestRebalanceCommand(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -187,7 +187,7 @@ func TestRebalanceCommand(t *testing.T) {
 	doctor := func(want string) {
 		t.Helper()
 		eventually(ctx, t, "doctor says "+want, func() bool {
-			out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", first.kafka).Output() // its findings are compared
+			out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", first.kafka).Output() // only the output is checked
 			return strings.Contains(string(out), want)
 		})
 	}

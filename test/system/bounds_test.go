@@ -26,8 +26,8 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// victim starts a node whose memory must not grow by more than maxGrowth bytes while the test runs, and which must serve
-// an ordinary client when it ends.
+// startBoundedNode starts a node whose memory must not grow by more than maxGrowth bytes during the test, and which
+// must still serve a normal client afterwards.
 func victim(t *testing.T, maxGrowth int64) *node.Node {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -68,7 +68,7 @@ func victim(t *testing.T, maxGrowth int64) *node.Node {
 	return n
 }
 
-// serveSomebody lets an ordinary client write a record and read it again.
+// checkRoundTrip writes a record with a normal client and reads it back.
 func serveSomebody(t *testing.T, n *node.Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -89,7 +89,7 @@ func dial(t *testing.T, address string) net.Conn {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", address, patience)
 	must.OK(t, err)
-	t.Cleanup(func() { _ = c.Close() }) // nothing is owed
+	t.Cleanup(func() { _ = c.Close() }) // no requests are pending
 	must.OK(t, c.SetDeadline(time.Now().Add(patience)))
 	return c
 }
@@ -111,7 +111,7 @@ func TestLengthFieldOfTwoGigabytes(t *testing.T) {
 	}
 }
 
-// TestUnfinishedFrames: a frame that claims much and sends little holds little.
+// TestUnfinishedFrames checks that a frame with a large declared length but little data uses little memory.
 func TestUnfinishedFrames(t *testing.T) {
 	t.Parallel()
 	n := victim(t, 64<<20)
@@ -120,16 +120,16 @@ func TestUnfinishedFrames(t *testing.T) {
 		if _, err := c.Write(binary.BigEndian.AppendUint32(nil, 90<<20)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Write([]byte{0, 0, 0, 9, 0, 0, 0, 1}); err != nil { // the head of a Produce, version 9
+		if _, err := c.Write([]byte{0, 0, 0, 9, 0, 0, 0, 1}); err != nil { // start of a Produce v9 header
 			t.Fatal(err)
 		}
 	}
 	serveSomebody(t, n)
 }
 
-// TestDecompressionBombs: a batch that expands beyond the bound is refused, without being expanded at once; one that
-// expands to just below it is stored, and eight RocketMQ consumers, who have to look inside, step over what no frame of
-// theirs holds, at the same time.
+// TestDecompressionBombs checks that a batch that expands beyond the limit is rejected without being fully decompressed
+// in memory. A batch just below the limit is stored, and eight concurrent RocketMQ consumers, whose reads must
+// decompress it, skip the record that exceeds their frame size.
 func TestDecompressionBombs(t *testing.T) {
 	t.Parallel()
 	refused, accepted := gzipBomb(t, 256<<20), gzipBomb(t, 63<<20)
@@ -158,12 +158,12 @@ func TestDecompressionBombs(t *testing.T) {
 	consumers.Wait()
 }
 
-// produceBatch sends a batch and returns the code that it is answered with.
+// produceBatch sends a batch and returns the response's error code.
 func produceBatch(ctx context.Context, t *testing.T, client *kgo.Client, to kadm.CreateTopicResponse, batch []byte) int16 {
 	r := kmsg.NewPtrProduceRequest()
 	r.Acks, r.TimeoutMillis = -1, int32(patience.Milliseconds())
 	topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-	topic.Topic, topic.TopicID, partition.Records = to.Topic, to.ID, batch // by name or id, as the version has it
+	topic.Topic, topic.TopicID, partition.Records = to.Topic, to.ID, batch // name or id, depending on the version
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
 	response, err := client.Broker(1).Request(ctx, r)
@@ -174,7 +174,7 @@ func produceBatch(ctx context.Context, t *testing.T, client *kgo.Client, to kadm
 	return response.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 }
 
-// gzipBomb is a valid record batch of one record whose value is so many zeros.
+// gzipBomb returns a valid batch with one record whose value is bombBytes zeros.
 func gzipBomb(t *testing.T, bombBytes int64) []byte {
 	t.Helper()
 	var packed bytes.Buffer
@@ -204,7 +204,8 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-// pullEverything lets a RocketMQ consumer ask for the topic from its start: the one reader that must look inside.
+// pullEverything pulls the topic from the start over the RocketMQ protocol, which makes the broker decompress the
+// batches.
 func pullEverything(t *testing.T, n *node.Node, topic string) {
 	t.Helper()
 	c := dial(t, n.RocketMQ)
@@ -225,7 +226,7 @@ func pullEverything(t *testing.T, n *node.Node, topic string) {
 	}
 }
 
-// idleConnections are opened by one process, and as many are held by the node.
+// idleConnections is the number of connections that the test opens and the node holds.
 const idleConnections = 10_000
 
 func TestTenThousandIdleConnections(t *testing.T) {
@@ -238,8 +239,8 @@ func TestTenThousandIdleConnections(t *testing.T) {
 	serveSomebody(t, n)
 }
 
-// TestClientThatNeverReads: requests are answered into a socket that nobody empties. The answers of all Fetches that are
-// being made or written have 256 MiB; the collector needs half as much again.
+// TestClientThatNeverReads sends requests without reading the responses. Pending Fetch responses are limited to 256 MiB
+// in total, and the garbage collector needs another 50%.
 func TestClientThatNeverReads(t *testing.T) {
 	t.Parallel()
 	n := victim(t, 448<<20)
@@ -264,7 +265,7 @@ func TestClientThatNeverReads(t *testing.T) {
 	serveSomebody(t, n)
 }
 
-// askWithoutReading sends the request again and again, until the node's own bound stops it.
+// sendWithoutReading repeats the request until the node applies backpressure.
 func askWithoutReading(t *testing.T, address string, r kmsg.Request) {
 	t.Helper()
 	c := dial(t, address)
@@ -272,12 +273,12 @@ func askWithoutReading(t *testing.T, address string, r kmsg.Request) {
 	for i := range int32(1000) {
 		must.OK(t, c.SetWriteDeadline(time.Now().Add(100*time.Millisecond)))
 		if _, err := c.Write(format.AppendRequest(nil, r, i)); err != nil {
-			return // the node reads no more from a client that does not read
+			return // the node stopped reading from this client
 		}
 	}
 }
 
-// raiseFileLimit lets this process open n files, or as many as the system grants, and returns how many that is.
+// raiseFileLimit raises the open file limit to n, or the system maximum, and returns the result.
 func raiseFileLimit(t *testing.T, n int) int {
 	t.Helper()
 	var limit syscall.Rlimit

@@ -17,40 +17,40 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// members is how many nodes a cluster has.
+// members is the cluster size.
 const members = 3
 
-// member is one node of the cluster, through all its lives.
+// member is one node of the cluster, across restarts.
 type member struct {
 	id      int32
 	options node.Options
 	node    *node.Node
-	kafka   string   // its address, in all its lives
-	log     *os.File // what all its lives said
+	kafka   string   // address, stable across restarts
+	log     *os.File // combined log of all runs
 }
 
-// cluster is what a fault is done to.
+// cluster is the target of fault injection.
 type cluster struct {
 	t       *testing.T
 	members []*member
 	net     network
-	disks   map[int32]string // mount points of small file systems, where there are some
+	disks   map[int32]string // mount points of size-limited file systems, if used
 
 	load     *load.Workload
-	watching sync.WaitGroup // watch, until unwatch
+	watching sync.WaitGroup // goroutines of watch, stopped by unwatch
 	unwatch  context.CancelFunc
 }
 
-// network connects the nodes, and can cut one off.
+// network connects the nodes and can isolate one.
 type network interface {
-	// options are what a node needs to be reached by the others: its listeners, and how it is started.
+	// options returns the listeners and launch options that make a node reachable.
 	options(id int32) node.Options
-	// voter is where the others reach a node.
+	// voter returns the address at which other nodes reach a node.
 	voter(id int32) string
 	set(id int32, cut bool) error
 }
 
-// startCluster runs a cluster that ends with the test.
+// startCluster runs a cluster until the test ends.
 func startCluster(ctx context.Context, t *testing.T, args ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, disks: map[int32]string{}}
@@ -83,7 +83,7 @@ func startCluster(ctx context.Context, t *testing.T, args ...string) *cluster {
 	return c
 }
 
-// each does something with all members at once.
+// each runs f on all members concurrently.
 func (c *cluster) each(f func(*member) error) error {
 	errs := make([]error, len(c.members))
 	var all sync.WaitGroup
@@ -109,7 +109,7 @@ func (m *member) start(ctx context.Context) error {
 	return nil
 }
 
-// inspect ends the nodes, the last of them by SIGKILL, and lets the offline inspector read every byte that each has left.
+// inspect stops the nodes, the last one with SIGKILL, and verifies their data with the offline inspector.
 func (c *cluster) inspect() {
 	c.t.Helper()
 	killed := c.members[len(c.members)-1]
@@ -126,14 +126,14 @@ func (c *cluster) inspect() {
 	}
 }
 
-// end kills what is left, and shows what the nodes said if the test has failed.
+// end kills the remaining nodes and prints their logs if the test failed.
 func (c *cluster) end() {
 	for _, m := range c.members {
 		if m.node == nil {
 			continue
 		}
 		m.node.Kill()
-		_ = m.log.Close() // it was for people
+		_ = m.log.Close() // diagnostics only
 		if c.t.Failed() {
 			c.t.Logf("log of node %d:\n%s", m.id, m.node.Log())
 		}
@@ -148,11 +148,11 @@ func (c *cluster) addresses(of func(*node.Node) string) []string {
 	return all
 }
 
-// proxies is a network on 127.0.0.1: every node is told that the others are at the switchboard.
+// proxies is a network on 127.0.0.1 in which nodes reach each other through a peerProxy.
 type proxies struct {
 	*switchboard
-	told, bound []string // addresses of CONTROLLER listeners, by node
-	listeners   []string // the others
+	told, bound []string // advertised and bound CONTROLLER addresses, by node
+	listeners   []string // the other listeners
 }
 
 func newProxies(t *testing.T) *proxies {
@@ -175,7 +175,7 @@ func newProxies(t *testing.T) *proxies {
 	}
 	t.Cleanup(func() {
 		for _, l := range listeners {
-			_ = l.Close() // serve ends
+			_ = l.Close() // stops serve
 		}
 		p.close()
 	})

@@ -18,18 +18,18 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// spread is how many partitions the topic of a cluster has, as many on each of the three nodes.
+// spread is the topic's partition count, divided evenly among the three nodes.
 const spread = 6
 
-// owners are who reads each partition of a topic, as members of one group.
+// owners tracks which group member reads each partition of a topic.
 type owners struct {
 	mu      sync.Mutex
-	read    [spread]int // records, whether or not for the first time
+	read    [spread]int // records read, including redeliveries
 	last    [spread]*consumerProcess
-	changes int // how often a partition went from one member to another
+	changes int // number of ownership changes
 }
 
-// judge takes a record that says in which partition it is.
+// judge handles a record whose body names its partition.
 func (o *owners) judge(d delivery) string {
 	var partition int
 	if _, err := fmt.Sscan(d.body, &partition); err != nil {
@@ -51,13 +51,13 @@ func (o *owners) state() (read [spread]int, changes int) {
 	return o.read, o.changes
 }
 
-// holding is who has which partition, and how often any has changed hands until then.
+// ownership is a snapshot of the partition owners and the number of ownership changes.
 type holding struct {
 	by      [spread]*consumerProcess
 	changes int
 }
 
-// settle waits until the group has read on in every partition, and none has changed hands for a while.
+// settle waits until the group has advanced in every partition and ownership has been stable for a while.
 func (o *owners) settle(t *testing.T, what string) holding {
 	t.Helper()
 	before, last := o.state()
@@ -79,9 +79,9 @@ func (o *owners) settle(t *testing.T, what string) holding {
 	return holding{o.last, o.changes}
 }
 
-// TestMembersKeepTheirQueues: nobody comes or goes in a group that shares its queues and in one that consumes in order, while the nodes are
-// restarted one after another (with -older they are upgraded), and while the coordinators of the groups are killed or hang, and come back. So no
-// queue changes hands. With -changes 20 there is time for what clients do by themselves every twenty seconds.
+// TestMembersKeepTheirQueues checks that no queue is reassigned in a concurrent or an orderly group with stable
+// membership, during a rolling restart (an upgrade with -older) and while coordinators are killed or paused and
+// recover. With -changes 20 the test also covers the clients' periodic 20-second tasks.
 func TestMembersKeepTheirQueues(t *testing.T) {
 	t.Parallel()
 	nodes, err := node.StartCluster(t.Context(), node.Options{
@@ -114,7 +114,7 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 			}, o.judge)
 		}
 	}
-	mixed := *older != "" // then the older release shares queues, too, whose nodes are less patient with each other
+	mixed := *older != "" // the older build also assigns queues, and has shorter peer timeouts
 	look := func(what string) {
 		for name, o := range groups {
 			now := o.settle(t, name+": "+what)
@@ -122,8 +122,8 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 			if known && now.by != before.by && !mixed {
 				t.Errorf("%s: %s: partitions have other owners, though nobody has come or gone", name, what)
 			}
-			// A busy node that has just started may not hear of all members in time. In a group that shares, others read along for a moment; in an
-			// ordered one the locks keep them out.
+			// A busy node that just started may not see all members in time. In a concurrent group, members then
+			// overlap briefly; in an orderly group, the locks prevent that.
 			if known && now.changes != before.changes && name == "ordered" && !mixed {
 				t.Errorf("%s: %s: partitions changed hands %d times, though nobody has come or gone", name, what, now.changes-before.changes)
 			}
@@ -163,7 +163,7 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 	look("it goes on")
 }
 
-// writeEverywhere writes to all partitions until ctx ends. What can't be written meanwhile comes later.
+// writeEverywhere writes to all partitions until ctx is done. Writes are retried during outages.
 func writeEverywhere(ctx context.Context, client *kgo.Client) {
 	pace := time.NewTicker(20 * time.Millisecond)
 	defer pace.Stop()
@@ -171,7 +171,7 @@ func writeEverywhere(ctx context.Context, client *kgo.Client) {
 		for partition := range int32(spread) {
 			r := kgo.StringRecord(fmt.Sprint(partition))
 			r.Partition = partition
-			client.Produce(ctx, r, nil) // what is not written is not read
+			client.Produce(ctx, r, nil) // failed writes are ignored
 		}
 		select {
 		case <-pace.C:

@@ -8,29 +8,29 @@ import (
 	"time"
 )
 
-// order is what is known of an orderly group.
+// order tracks the progress of an orderly group.
 type order struct {
 	t *testing.T
 
 	mu       sync.Mutex
-	changes  int // how often somebody came or went
+	changes  int // number of membership changes
 	queues   [queues]orderedQueue
-	consumed int // first times
+	consumed int // first deliveries
 	repeated int
 }
 
 type orderedQueue struct {
-	next    int64            // behind the last message that was begun
-	holder  *consumerProcess // who began it
-	busy    *consumerProcess // who has a message in hand
-	since   int              // changes when it last went back or changed hands
-	skipped bool             // an error was told already
+	next    int64            // offset after the last started message
+	holder  *consumerProcess // member that started it
+	busy    *consumerProcess // member that is processing a message
+	since   int              // value of changes at the last rewind or reassignment
+	skipped bool             // an error was already reported
 }
 
-// work is how long a member has a message in hand.
+// work is the processing time per message.
 const work = 2 * time.Millisecond
 
-// judge lets a member consume a message, if it is the queue's next and nobody else has one in hand.
+// judge consumes a message and checks that it is the queue's next one and that no other member is processing the queue.
 func (o *order) judge(d delivery) string {
 	o.begin(d)
 	<-time.After(work)
@@ -69,7 +69,7 @@ func (o *order) begin(d delivery) {
 	q.next, q.holder, q.busy = d.offset+1, d.member, d.member
 }
 
-// change notes that somebody is about to come or go.
+// change notes that a member is about to join or leave.
 func (o *order) change() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,8 +82,8 @@ func (o *order) done() int {
 	return o.consumed
 }
 
-// TestOrderly lets members of an orderly group come, go and be killed. Each queue is consumed in order, after a change from where
-// it was committed or later, and by one member at a time.
+// TestOrderly lets members of an orderly group join, leave and crash. Each queue must be consumed in order by one
+// member at a time, resuming at or after the committed offset after a change.
 func TestOrderly(t *testing.T) {
 	t.Parallel()
 	w := openForConsumers(t)

@@ -18,7 +18,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 )
 
-// role is what a member is told when its process starts, in the environment.
+// role configures a consumer process. It is passed in the environment.
 type role struct {
 	NameServer         string // or several, separated by commas
 	Group, Topic, Name string
@@ -37,15 +37,15 @@ func init() {
 
 const roleVariable = "DUOLOG_TEST_CONSUMER"
 
-// Verdicts about a message.
+// Consume results.
 const (
 	consumed = "consumed"
 	failed   = "failed"
 )
 
-// serve is the life of a member's process: it asks about each message by a line "NUMBER QUEUE OFFSET BODY" on standard output
-// and does what the line "NUMBER VERDICT" on standard input says. The line "leave" ends it in good order; the end of standard
-// input ends it at once.
+// serve is the main function of a consumer process. It reports each message as "NUMBER QUEUE OFFSET BODY" on standard
+// output and reads the result as "NUMBER VERDICT" from standard input. The line "leave" shuts it down gracefully; EOF
+// exits immediately.
 func serve(text string) error {
 	var r role
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
@@ -63,7 +63,7 @@ func serve(text string) error {
 	}
 	go func() {
 		m.listen()
-		m.gate.Lock() // nobody is in the middle of a message, and nobody begins another
+		m.gate.Lock() // waits for in-flight messages and blocks new ones
 		_ = c.Shutdown()
 		os.Exit(0)
 	}()
@@ -73,9 +73,9 @@ func serve(text string) error {
 	select {}
 }
 
-// asking is a member's side of the conversation.
+// consumerBridge is the consumer process's side of the protocol.
 type asking struct {
-	gate sync.RWMutex // held for reading while a message is in hand
+	gate sync.RWMutex // read-locked while a message is in flight
 
 	mu      sync.Mutex
 	next    int
@@ -88,7 +88,7 @@ func (a *asking) consume(ctx context.Context, messages ...*primitive.MessageExt)
 	if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {
 		c.DelayLevelWhenNextConsume = 1
 	}
-	m := messages[0] // the client gives one at a time, unless told otherwise
+	m := messages[0] // the default batch size is one
 	verdict := make(chan string, 1)
 	a.mu.Lock()
 	a.next++
@@ -101,13 +101,13 @@ func (a *asking) consume(ctx context.Context, messages ...*primitive.MessageExt)
 	return consumer.ConsumeRetryLater, nil
 }
 
-// listen hands verdicts out until the member shall leave.
+// listen dispatches verdicts until it reads "leave".
 func (a *asking) listen() {
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
 		number, verdict, _ := strings.Cut(lines.Text(), " ")
 		if number == "leave" {
-			go func() { // what is in hand still gets its verdict
+			go func() { // in-flight messages still need their verdicts
 				for lines.Scan() {
 					a.answer(lines.Text())
 				}

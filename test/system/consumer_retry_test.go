@@ -13,11 +13,11 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// retries is how often a message comes again before it is a dead letter.
+// retries is the number of redeliveries before a message is dead-lettered.
 const retries = 3
 
-// TestDeadLetters lets every message fail while consumers are killed. For each message and each attempt there is one copy in the
-// topic for retries, and one dead letter in the end, however often a consumer that died had said so before.
+// TestDeadLetters fails every message while consumers are killed. Each attempt must produce one copy in the retry
+// topic, and each message one dead letter, even if a killed consumer already reported the failure.
 func TestDeadLetters(t *testing.T) {
 	t.Parallel()
 	w := openForConsumers(t)
@@ -33,7 +33,7 @@ func TestDeadLetters(t *testing.T) {
 		joined++
 		return join(t, r, judge)
 	}
-	// The group has been there before: its clients ask for the route of its topic for retries when they start, and then every 30 s only.
+	// Create the retry topic first: clients query its route at startup and then only every 30 s.
 	before := start()
 	w.exists("retry." + group)
 	before.leave()
@@ -64,7 +64,7 @@ func (w *testBroker) exists(name string) {
 	})
 }
 
-// tally reads a topic to the end, waits until it has that many records, and counts them by value.
+// tally reads a topic until it has want records, and counts them by value.
 func (w *testBroker) tally(name string, want int) *history.Tally {
 	w.t.Helper()
 	w.exists(name)
@@ -80,6 +80,6 @@ func (w *testBroker) tally(name string, want int) *history.Tally {
 		read(time.Second)
 		return got.Records()+got.Again() >= want
 	})
-	read(500 * time.Millisecond) // and nothing more
+	read(500 * time.Millisecond) // expect no further records
 	return got
 }

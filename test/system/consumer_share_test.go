@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// reading is what a group has read, and who read each queue last.
+// groupReads tracks the records that a group read, and each queue's last reader.
 type reading struct {
 	*history.Tally
 	mu      sync.Mutex // guards readers
@@ -30,7 +30,7 @@ func (r *reading) judge(d delivery) string {
 	return consumed
 }
 
-// shared says whether each queue has had a reader of its own since it was asked last.
+// shared reports whether each queue has had a distinct reader since the last call.
 func (r *reading) shared() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -41,8 +41,8 @@ func (r *reading) shared() bool {
 	return len(seen) == queues && !seen[nil]
 }
 
-// TestShare lets a group of four read what three sarama producers write, while members come and go. Everything is read, and once
-// the group has settled, once; what it has committed then is what Kafka's tools show.
+// TestShare has a group of four consume from three sarama producers while members join and leave. All records must be
+// read, exactly once when the group is stable, and Kafka's tools must show the committed offsets.
 func TestShare(t *testing.T) {
 	t.Parallel()
 	w := openForConsumers(t)
@@ -65,7 +65,7 @@ func TestShare(t *testing.T) {
 	eventually(t.Context(), t, "all is read", func() bool { return r.Records() == written })
 	repeated := r.Again()
 
-	for r.shared(); !r.shared(); { // four members and four queues: then the group has settled
+	for r.shared(); !r.shared(); { // the group is stable when each of four members has one queue
 		w.produce(written, queues)
 		written += queues
 		eventually(t.Context(), t, "a record of each queue is read", func() bool { return r.Records() == written })
@@ -78,13 +78,13 @@ func TestShare(t *testing.T) {
 	for _, m := range present {
 		m.leave()
 	}
-	// The client does not wait for its last callbacks before it says how far it has come: somebody has to read that again.
+	// The client commits without waiting for its last callbacks, so another member must reread those messages.
 	start()
 	eventually(t.Context(), t, "the group has committed all", func() bool { return w.lag() == 0 })
 	t.Logf("%d records, %d of them read again by %d members that came and went", written+400, repeated, joined)
 }
 
-// write lets sarama's producers write numbers until it is told to stop; then it says how many they are.
+// write starts sarama producers that write numbers. stop ends them and returns the count.
 func (w *testBroker) write(producers int) (stop func() int) {
 	w.t.Helper()
 	var next atomic.Int64
@@ -96,7 +96,7 @@ func (w *testBroker) write(producers int) (stop func() int) {
 		p, err := sarama.NewSyncProducer([]string{w.kafka}, cfg)
 		must.OK(w.t, err)
 		writing.Go(func() {
-			defer func() { _ = p.Close() }() // everything has its answer
+			defer func() { _ = p.Close() }() // all sends have completed
 			pace := time.NewTicker(5 * time.Millisecond)
 			defer pace.Stop()
 			for {

@@ -21,22 +21,22 @@ import (
 )
 
 var (
-	changes  = flag.Int("changes", 2, "how often a RocketMQ consumer comes, goes or is killed")
-	messages = flag.Int("messages", 200, "how many messages fail until they are dead letters")
+	changes  = flag.Int("changes", 2, "number of times a RocketMQ consumer joins, leaves or is killed")
+	messages = flag.Int("messages", 200, "number of messages that fail until they are dead-lettered")
 )
 
-// openForConsumers starts a broker with locks that members may hold for a while: they renew theirs every 300 ms, and may hang so long on a busy
-// machine before another one takes their queues.
+// openForConsumers starts a broker with a long lock expiry. Members renew their locks every 300 ms, but may stall on a
+// busy machine and must not lose their queues.
 func openForConsumers(t *testing.T) *testBroker {
 	return openTestBroker(t, broker.Options{LockExpiry: 12 * time.Second})
 }
 
-// role is that of the i-th member to come.
+// role returns the configuration of the i-th member.
 func (w *testBroker) role(i int) role {
 	return role{NameServer: w.nameServer, Group: group, Topic: topic, Name: fmt.Sprint("member-", i)}
 }
 
-// delivery is a message that a member asks about.
+// delivery is a message that a member received.
 type delivery struct {
 	member *consumerProcess
 	queue  int
@@ -44,18 +44,18 @@ type delivery struct {
 	body   string
 }
 
-// consumerProcess is one end of a consumer of rocketmq-client-go that lives in a process of its own, as they do in the world. It asks
-// the test what to do with each message, so what the group did is known here, whoever dies.
+// consumerProcess controls a rocketmq-client-go consumer in a separate process. The consumer reports each message to
+// the test and waits for a verdict, so no history is lost when it is killed.
 type consumerProcess struct {
 	name    string
 	process *exec.Cmd
-	done    chan struct{} // closed when it is gone and its last question was answered
+	done    chan struct{} // closed when the process has exited and its last message was handled
 
 	mu    sync.Mutex // guards stdin
 	stdin io.WriteCloser
 }
 
-// join starts a member. judge is called for each message, several at a time.
+// join starts a member. judge is called concurrently for each message.
 func join(t *testing.T, r role, judge func(delivery) string) *consumerProcess {
 	t.Helper()
 	text, err := json.Marshal(r)
@@ -83,7 +83,7 @@ func (m *consumerProcess) follow(stdout io.Reader, judge func(delivery) string) 
 		fields := strings.SplitN(lines.Text(), " ", 4)
 		d := delivery{member: m}
 		if len(fields) != 4 {
-			continue // the client talks to standard output, too
+			continue // the client also logs to standard output
 		}
 		if _, err := fmt.Sscan(fields[1]+" "+fields[2], &d.queue, &d.offset); err != nil {
 			continue
@@ -98,16 +98,16 @@ func (m *consumerProcess) follow(stdout io.Reader, judge func(delivery) string) 
 func (m *consumerProcess) tell(line string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, _ = io.WriteString(m.stdin, line+"\n") // it may be dead
+	_, _ = io.WriteString(m.stdin, line+"\n") // it may have exited
 }
 
-// leave ends it as a service is stopped; crash as a machine fails.
+// leave shuts the consumer down gracefully.
 func (m *consumerProcess) leave() {
 	m.tell("leave")
 	<-m.done
 }
 
 func (m *consumerProcess) crash() {
-	_ = m.process.Process.Kill() // it may be gone
+	_ = m.process.Process.Kill() // it may have exited
 	<-m.done
 }

@@ -15,10 +15,9 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-var kills = flag.Int("kills", 20, "how often the node is killed under load")
+var kills = flag.Int("kills", 20, "number of times the node is killed under load")
 
-// TestKillUnderLoad kills a node at random moments, as nothing but SIGKILL can. Clients live through all of it and reconnect by themselves,
-// because that is what clients do.
+// TestKillUnderLoad sends SIGKILL to a node at random times. The clients keep running and reconnect by themselves.
 func TestKillUnderLoad(t *testing.T) {
 	t.Parallel()
 	moments := cmp.Or(*seed, uint64(time.Now().UnixNano()))
@@ -42,8 +41,8 @@ func TestKillUnderLoad(t *testing.T) {
 	duolog(t, "log", "verify", "--data-dir", n.Again().DataDir)
 }
 
-// killRepeatedly lets the load run for a random while, kills, and starts again; every fourth time it kills the starting
-// node once more.
+// killRepeatedly kills and restarts the node after random intervals. Every fourth time it also kills the node during
+// startup.
 func killRepeatedly(ctx context.Context, t *testing.T, n *node.Node, r *rand.Rand, l *load.Workload) *node.Node {
 	t.Helper()
 	for round := range *kills {
@@ -68,5 +67,5 @@ func killRepeatedly(ctx context.Context, t *testing.T, n *node.Node, r *rand.Ran
 	return n
 }
 
-// after waits for a moment: what is tested is that the moment does not matter.
+// after sleeps. The test must pass for any duration.
 func after(d time.Duration) { <-time.After(d) }

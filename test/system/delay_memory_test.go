@@ -15,13 +15,13 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-var pending = flag.Int("pending", 50_000, "how many messages wait for days while memory is measured")
+var pending = flag.Int("pending", 50_000, "number of long-delayed messages pending while memory is measured")
 
-// maxPendingRSS is what a node may take while ten million timers are pending.
+// maxPendingRSS is a node's memory limit with ten million pending timers.
 const maxPendingRSS = 400 << 20
 
-// TestPendingTakesNoMemory has messages wait, each with a due time of its own within forty days, and looks at the node's memory
-// while they come in, and after a restart by SIGKILL.
+// TestPendingTakesNoMemory schedules messages with distinct due times within forty days, and checks the node's memory
+// during ingestion and after a SIGKILL restart.
 func TestPendingTakesNoMemory(t *testing.T) {
 	t.Parallel()
 	n := start(t.Context(), t, node.Options{DataDir: t.TempDir()})
@@ -66,7 +66,7 @@ func TestPendingTakesNoMemory(t *testing.T) {
 	must.OK(t, soon.ProduceSync(t.Context(), record).FirstErr())
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	for got := 0; got == 0; { // which shows that the timers of the days to come are read again
+	for got := 0; got == 0; { // proves that the future timers were reloaded
 		fetches := soon.PollFetches(ctx)
 		if ctx.Err() != nil {
 			t.Fatal("a message that is due soon does not come")

@@ -17,16 +17,16 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-var crowd = flag.Int("timers", 2000, "how many delayed messages are due within one second")
+var crowd = flag.Int("timers", 2000, "number of delayed messages due within one second")
 
-// impatient are options of clients that notice at once what has changed.
+// fastRetries are client options for detecting changes quickly.
 var impatient = []kgo.Opt{
 	kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(20 * time.Millisecond),
 	kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.FetchMaxWait(time.Second),
 }
 
-// sendCrowd produces a crowd of messages, one due time each, spread over a second. It returns when all are stored, and says in which
-// topic, and when the second begins: what is stored too late for that does not count, and is sent again with more time.
+// sendCrowd produces a burst of delayed messages with distinct due times spread over one second. It returns the topic
+// and the start of that second once all are stored. If storing takes too long, it retries with a longer delay.
 func sendCrowd(t *testing.T, n *node.Node) (topic string, begin time.Time) {
 	t.Helper()
 	for delay := 3 * time.Second; ; delay *= 2 {
@@ -53,13 +53,13 @@ func sendCrowdFor(t *testing.T, n *node.Node, topic string, delay time.Duration)
 	return begin
 }
 
-// arrivals is what a consumer got of a crowd.
+// arrivals records the delayed messages that a consumer received.
 type arrivals struct {
 	*history.Tally
 	lateness []time.Duration
 }
 
-// take counts records, and holds each against its due time.
+// take counts records and compares each arrival time with its due time.
 func (a *arrivals) take(t *testing.T, records []*kgo.Record) {
 	now := time.Now()
 	for _, r := range records {
@@ -71,13 +71,13 @@ func (a *arrivals) take(t *testing.T, records []*kgo.Record) {
 	}
 }
 
-// check wants every message once.
+// check verifies that every message arrived exactly once.
 func (a *arrivals) check(t *testing.T) {
 	t.Helper()
 	must.OK(t, a.Check(1, history.Numbers(0, *crowd)))
 }
 
-// consumeCrowd reads a topic from its beginning until all have come, and then whether anything follows.
+// consumeCrowd reads a topic from the start until all messages have arrived, then checks that no more follow.
 func consumeCrowd(t *testing.T, n *node.Node, topic string, got *arrivals) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -1,21 +1,21 @@
-// Package system tests the binary as users run it: processes, real clients of both protocols, and what goes wrong. Each subject has files of
-// its own:
+// Package system tests the binary as users run it: as processes, with real clients of both protocols, and under faults.
+// Files are grouped by subject:
 //
-//   - crash: a node is killed under load, again and again; the offline inspector then checks every byte. What an unsynced write is
-//     worth when the power goes is tested on the faulty disks of internal/vfs, in raftlog and rocketcore;
-//   - faults: three nodes are killed, paused, cut off and upgraded under load, transactions among it, or their disks fill up; nodes: they come and
-//     go for good;
-//     outage: what is said of those that are lost;
-//   - balance: a cluster grows, balances itself and shrinks;
-//   - roles, racks, listeners, properties: nodes of a cluster that are not alike;
-//   - backup: clusters are backed up while clients write, and brought back;
-//   - bounds: hostile clients; after each of them the node is alive, its memory under a bound, and ordinary clients are served;
-//   - delay, transactions: messages that are shown later, or perhaps never, over the end of a node;
-//   - shared_group, group_soak, consumer: members of groups come, go, crash and hang;
-//   - metrics, errors: boards, alerts and docs/errors.md name what is there.
+//   - crash: a node is killed repeatedly under load, and the offline inspector then verifies its data. Power loss is
+//     tested in raftlog and rocketcore, on the faulty disks of internal/vfs;
+//   - faults: three nodes are killed, paused, partitioned, upgraded or run out of disk space under a load that includes
+//     transactions;
+//   - nodes: nodes join and leave permanently;
+//   - outage: diagnostics during a node outage;
+//   - balance: a cluster grows, rebalances and shrinks;
+//   - roles, racks, listeners, properties: heterogeneous clusters;
+//   - backup: clusters are backed up under load and restored;
+//   - bounds: after each abusive client the node is alive, within a memory bound, and serves normal clients;
+//   - delay, transactions: delayed and transactional messages across a node crash;
+//   - shared_group, group_soak, consumer: group members join, leave, crash and hang;
+//   - metrics, errors: dashboards, alerts and docs/errors.md refer to existing metrics and errors.
 //
-// Where a broker in this process will do, there is no other. Package load has the clients that use a cluster while it is harmed, and
-// package history the judge.
+// Tests use an embedded broker where that suffices. Package load provides the workload and package history the checker.
 //
 //	go test ./test/system -run TestFaults -v -rounds 20 -faults kill,pause,cut,disk -namespaces
 //	go test ./test/system -run TestCrowd -v -timers 20000

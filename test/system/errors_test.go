@@ -10,8 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestEverySentenceHasATest: a row names a test that is there, in a comment that readers don't see, and the test's file has the sentence as it is
-// written.
+// TestDocumentedErrorsHaveTests checks that each row of docs/errors.md names an existing test in an HTML comment, and
+// that the test's file contains the error message verbatim.
 func TestEverySentenceHasATest(t *testing.T) {
 	t.Parallel()
 	const root = "../.."

@@ -20,8 +20,8 @@ import (
 
 const exactlyOnceRecords = 1000
 
-// TestExactlyOnce has several processes move records from one topic to another, each in transactions, some of which they abort. Meanwhile the
-// nodes of the cluster are killed one after the other. Who reads what is committed sees each record once.
+// TestExactlyOnce has several processors copy records between topics in transactions, some of them aborted, while the
+// nodes are killed in turn. A read_committed consumer must see each record exactly once.
 func TestExactlyOnce(t *testing.T) {
 	for _, count := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d nodes", count), func(t *testing.T) {
@@ -83,7 +83,7 @@ func newClient(t *testing.T, seeds []string, opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// move consumes, produces and commits in transactions until ctx ends. Every fifth one is aborted.
+// move consumes, produces and commits in transactions until ctx is done. It aborts every fifth transaction.
 func move(ctx context.Context, t *testing.T, seeds []string, id string, moved, aborted *atomic.Int64) {
 	for ctx.Err() == nil {
 		session, err := kgo.NewGroupTransactSession(
@@ -132,11 +132,11 @@ func moveSome(ctx context.Context, session *kgo.GroupTransactSession, moved, abo
 	}
 }
 
-// mustHaveMoved reads what is committed.
+// mustHaveMoved verifies the committed output.
 func mustHaveMoved(ctx context.Context, t *testing.T, seeds []string) {
 	t.Helper()
 	reader := newClient(t, seeds, kgo.ConsumeTopics("to"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.KeepControlRecords()) // the last one of each partition
+		kgo.KeepControlRecords()) // each partition ends with a control record
 	ends, err := kadm.NewClient(reader).ListCommittedOffsets(ctx, "to")
 	must.OK(t, errors.Join(err, ends.Error()))
 	seen, read := map[string]int{}, map[int32]int64{}

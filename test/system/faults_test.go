@@ -11,15 +11,15 @@ import (
 )
 
 var (
-	rounds     = flag.Int("rounds", 1, "how often each fault happens")
-	faults     = flag.String("faults", "kill,pause,cut,restart", "what happens: kill, pause, cut, disk, restart")
-	namespaces = flag.Bool("namespaces", false, "give each node a network of its own; needs root")
-	older      = flag.String("older", "", "a binary with which the nodes start first; restarts are upgrades then")
+	rounds     = flag.Int("rounds", 1, "number of times each fault is injected")
+	faults     = flag.String("faults", "kill,pause,cut,restart", "faults to inject: kill, pause, cut, disk, restart")
+	namespaces = flag.Bool("namespaces", false, "run each node in its own network namespace; requires root")
+	older      = flag.String("older", "", "binary that the nodes start with, so that restarts are upgrades")
 )
 
 func needsDisks() bool { return slices.Contains(strings.Split(*faults, ","), "disk") }
 
-// TestFaults harms nodes under load, each time one that leads another partition.
+// TestFaults injects faults under load, each time into the leader of a different partition.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -46,7 +46,7 @@ func TestFaults(t *testing.T) {
 	c.inspect()
 }
 
-// suffer lets a fault happen to a node until writes flow again, and returns how long they rested.
+// injectFault applies a fault to a node until writes resume, and returns the duration of the write outage.
 func (c *cluster) suffer(ctx context.Context, fault string, harm harm, m *member) time.Duration {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 2*flowTimeout)
@@ -73,7 +73,7 @@ func (c *cluster) suffer(ctx context.Context, fault string, harm harm, m *member
 	return rest
 }
 
-// distribution says how long writes rested.
+// distribution summarizes the write outage durations.
 func distribution(rests []time.Duration) string {
 	slices.Sort(rests)
 	at := func(percent int) time.Duration { return rests[(len(rests)-1)*percent/100].Round(time.Millisecond) }

@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestOffsetsOnMoreNodesThanReplicas: of four nodes, one has no replica of the shards that keep the offsets of most groups. Consumers of RocketMQ commit
-// and ask for them at the broker of each queue all the same, and tools change them there.
+// TestOffsetsOnMoreNodesThanReplicas uses four nodes, so one has no replica of the shards that store most groups'
+// offsets. RocketMQ consumers and tools must still be able to commit, fetch and reset offsets at each queue's broker.
 func TestOffsetsOnMoreNodesThanReplicas(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -12,18 +12,18 @@ import (
 	"github.com/duolog/duolog/test/harness/history"
 )
 
-// ledger is what the members of one group did, all of them, in all their lives.
+// ledger is the history of all members of one group, across restarts.
 type ledger struct {
 	t              *testing.T
 	group          string
 	rough          bool
-	*history.Tally // of processed records, for those who wait
+	*history.Tally // processed records, for Await
 
 	mu       sync.Mutex // guards the rest, and members
 	log      *history.Log
-	events   bytes.Buffer // what log writes
+	events   bytes.Buffer // output of log
 	lives    int
-	greatest int32 // generation that any member was told
+	greatest int32 // highest generation that any member received
 }
 
 func newLedger(t *testing.T, name string, rough bool) *ledger {
@@ -32,15 +32,15 @@ func newLedger(t *testing.T, name string, rough bool) *ledger {
 	return l
 }
 
-// membership is one life of one member.
+// membership is one incarnation of a member.
 type membership struct {
 	*ledger
 	name       string
-	born       int32 // the greatest generation before it joined
+	born       int32 // highest generation before it joined
 	generation int32
-	marred     bool            // it crashed or hung, and is not blamed for what it did then
+	marred     bool            // crashed or hung, so its later actions are not checked
 	dead       bool            // it crashed
-	at         map[int32]int64 // by partition: behind the last record that it processed
+	at         map[int32]int64 // next offset to process, by partition
 }
 
 func (l *ledger) membership() *membership {
@@ -55,13 +55,13 @@ func (l *ledger) membership() *membership {
 	return s
 }
 
-// note logs what the member does with a partition.
+// note logs a member's event for a partition.
 func (s *membership) note(verb history.Verb, partition int32, offset int64) {
 	q := history.Queue{Topic: topic, Name: strconv.Itoa(int(partition))}
 	s.log.Add(history.Event{Client: s.name, Verb: verb, Group: s.group, Queue: q, Offset: offset})
 }
 
-// enter is called when the member has an assignment, with the partitions that are new to it.
+// enter is called on assignment with the newly assigned partitions.
 func (s *membership) enter(generation int32, partitions []int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +75,7 @@ func (s *membership) enter(generation int32, partitions []int32) {
 	}
 }
 
-// process takes a record; it reports false if the member is dead.
+// process handles a record. It returns false if the member has crashed.
 func (s *membership) process(partition int32, offset int64, value uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,8 +88,8 @@ func (s *membership) process(partition int32, offset int64, value uint64) bool {
 	return true
 }
 
-// giveUp is called when the member loses partitions. commit stores how far it has come, and says whether that is known to have succeeded; it
-// is nil if somebody else may have the partitions already.
+// revoke is called when the member loses partitions. commit commits its offsets and reports whether that is known to
+// have succeeded; it is nil if another member may already own the partitions.
 func (s *membership) giveUp(partitions []int32, commit func() bool) {
 	each := func(do func(partition int32, at int64)) {
 		s.mu.Lock()
@@ -109,7 +109,7 @@ func (s *membership) giveUp(partitions []int32, commit func() bool) {
 	each(func(p int32, _ int64) { delete(s.at, p) })
 }
 
-// mar notes that a member crashes or hangs.
+// markFaulted notes that a member crashes or hangs.
 func (s *membership) mar(dead bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,7 +132,7 @@ func (l *ledger) complete(n int64) {
 	}
 }
 
-// check judges what the members did. They have all left.
+// check verifies the history after all members have left.
 func (l *ledger) check() {
 	must.OK(l.t, l.log.Flush())
 	report, err := history.Check(history.Options{}, history.Source{Name: l.group, Reader: &l.events})

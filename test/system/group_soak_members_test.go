@@ -16,16 +16,16 @@ import (
 
 // soakMember is a consumer in a group.
 type soakMember interface {
-	leave() // in good order
-	crash() // it is never heard of again
+	leave() // gracefully
+	crash() // without leaving the group
 	hang(time.Duration)
 }
 
-// plug is what connects a member with the network. Pulled out, its connections fail; held, they stand still.
+// plug is a member's network link. When pulled its connections fail, and when held they stall.
 type plug struct {
 	mu     sync.Mutex
 	pulled bool
-	held   chan struct{} // closed when it goes on; nil while it runs
+	held   chan struct{} // closed on release; nil unless held
 	conns  []net.Conn
 }
 
@@ -47,7 +47,7 @@ func (p *plug) pass() error {
 	}
 }
 
-// Dial makes a connection; it is sarama's proxy.Dialer too.
+// Dial opens a connection. It also implements sarama's proxy.Dialer.
 func (p *plug) Dial(network, address string) (net.Conn, error) {
 	if err := p.pass(); err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func (p *plug) pull() {
 	p.release()
 }
 
-// hold stops everything for a while. mu must not be held.
+// hold stalls all connections for d. mu must not be held.
 func (p *plug) hold(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +90,7 @@ func (p *plug) hold(d time.Duration) {
 	})
 }
 
-// release lets things go on. mu is held.
+// release resumes the connections. The caller holds mu.
 func (p *plug) release() {
 	if p.held != nil {
 		close(p.held)
@@ -98,7 +98,7 @@ func (p *plug) release() {
 	}
 }
 
-// plugged is a connection of a plug.
+// plugged is a connection through a plug.
 type plugged struct {
 	net.Conn
 	plug *plug
@@ -119,7 +119,7 @@ func (c *plugged) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// session is the session time-out of a member.
+// session returns the member's session timeout.
 func (s *membership) session() time.Duration {
 	if s.rough {
 		return roughSession
@@ -127,12 +127,12 @@ func (s *membership) session() time.Duration {
 	return gentleSession
 }
 
-// franz is a member by franz-go.
+// franzMember is a group member that uses franz-go.
 type franz struct {
 	*membership
 	plug   plug
 	client *kgo.Client
-	end    context.CancelFunc // of everything that the client does
+	end    context.CancelFunc // cancels all client operations
 	done   chan struct{}
 }
 
@@ -192,7 +192,7 @@ func (m *franz) crash() {
 	m.mar(true)
 	m.plug.pull()
 	m.end()
-	<-m.done // or the last poll would hold up the close
+	<-m.done // otherwise the last poll would block Close
 	m.client.Close()
 }
 
@@ -201,7 +201,7 @@ func (m *franz) hang(d time.Duration) {
 	m.plug.hold(d)
 }
 
-// ibm is a member by sarama.
+// saramaMember is a group member that uses sarama.
 type ibm struct {
 	*membership
 	plug     plug
@@ -233,7 +233,7 @@ func startSarama(s *soak, at *membership) *ibm {
 	go func() {
 		defer close(m.done)
 		for ctx.Err() == nil {
-			// What goes wrong shows in what is processed; a member that hung finds itself fenced.
+			// Errors show up in the processing history; a member that hung is fenced.
 			_ = m.consumer.Consume(ctx, []string{topic}, m)
 		}
 	}()
@@ -245,7 +245,7 @@ func (m *ibm) Setup(s sarama.ConsumerGroupSession) error {
 	return nil
 }
 
-// Cleanup comes before the session's last commit, of which sarama tells nobody whether it succeeded: Commit does it here.
+// Cleanup commits explicitly. It runs before the session's final commit, whose result sarama does not report.
 func (m *ibm) Cleanup(s sarama.ConsumerGroupSession) error {
 	m.giveUp(s.Claims()[topic], func() bool { s.Commit(); return false })
 	return nil
@@ -278,7 +278,7 @@ func (m *ibm) crash() {
 	m.plug.pull()
 	m.stop()
 	<-m.done
-	_ = m.consumer.Close() // it can't leave
+	_ = m.consumer.Close() // it cannot send LeaveGroup
 }
 
 func (m *ibm) hang(d time.Duration) {

@@ -19,18 +19,18 @@ import (
 )
 
 var (
-	soakMembers = flag.Int("soak.members", 12, "members of all groups together")
-	soakTime    = flag.Duration("soak.time", 4*time.Second, "how long members come and go")
+	soakMembers = flag.Int("soak.members", 12, "total number of members in all groups")
+	soakTime    = flag.Duration("soak.time", 4*time.Second, "how long members join and leave")
 )
 
 const (
 	soakPartitions = 24
-	soakBatch      = 5 // records every
+	soakBatch      = 5 // records per soakTick
 	soakTick       = 10 * time.Millisecond
 )
 
-// soakGroups are the groups; the members are dealt out to them in turn. A gentle group's members only join and leave, so in it
-// nothing may be processed twice; those of a rough one also crash and hang.
+// soakGroups are the groups, to which members are assigned round-robin. Members of a gentle group only join and leave,
+// so no record may be processed twice. Members of a rough group also crash and hang.
 var soakGroups = []struct {
 	name        string
 	cooperative bool
@@ -39,13 +39,13 @@ var soakGroups = []struct {
 	{"eager-gentle", false, false}, {"cooperative-gentle", true, false}, {"eager-rough", false, true}, {"cooperative-rough", true, true},
 }
 
-// Time-outs of members. A gentle one must not be taken for dead because the machine is busy.
+// Session timeouts. A gentle member must not expire because the machine is busy.
 const (
 	gentleSession = 20 * time.Second
 	roughSession  = 3 * time.Second
 )
 
-// soak is one run.
+// soak is one run of the soak test.
 type soak struct {
 	t        *testing.T
 	kafka    string // the node's address
@@ -55,8 +55,8 @@ type soak struct {
 	ending   sync.WaitGroup
 }
 
-// TestSoak lets members of real clients join, leave, crash and hang while records are written. No record is lost, none is
-// processed again that a member had processed and committed before it gave up its partition, and generations only rise.
+// TestSoak lets members of real clients join, leave, crash and hang while records are written. No record may be lost,
+// no record committed before a revocation may be reprocessed, and generations must only increase.
 func TestSoak(t *testing.T) {
 	t.Parallel()
 	s := openSoak(t)
@@ -70,7 +70,7 @@ func TestSoak(t *testing.T) {
 		s.change(slots, s.rng.IntN(len(slots)))
 	}
 	stop()
-	for i := range slots { // what crashed members left is for somebody to process
+	for i := range slots { // live members must process the records that crashed members left
 		if slots[i] == nil && i < 2*len(soakGroups) {
 			slots[i] = s.start(i)
 		}
@@ -113,7 +113,7 @@ func (s *soak) start(slot int) soakMember {
 	return startFranz(s, membership, g.cooperative)
 }
 
-// change lets something happen to a slot.
+// change applies a random membership change to a slot.
 func (s *soak) change(slots []soakMember, i int) {
 	m := slots[i]
 	if m == nil {
@@ -132,7 +132,7 @@ func (s *soak) change(slots []soakMember, i int) {
 	}
 }
 
-// produce writes numbers, all over the topic, until it is told to stop; then it waits for the last of them.
+// produce writes numbers to all partitions. stop ends it and waits for the last write.
 func (s *soak) produce() (stop func()) {
 	s.t.Helper()
 	client := connect(s.t, []string{s.kafka}, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))

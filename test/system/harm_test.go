@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// harm is what can be done to a node, and undone.
+// nodeFault is a reversible fault of a node.
 type harm struct {
-	lasts  time.Duration // at least, because it takes a while to be felt
-	inTurn bool          // it happens to each node in turn, not to one that leads something
+	lasts  time.Duration // minimum duration for the fault to take effect
+	inTurn bool          // applies to each node in turn instead of a leader
 	strike func(*cluster, *member) error
 	heal   func(context.Context, *cluster, *member) error
 }
 
-// harms by their names in -faults.
+// nodeFaults maps the names in -faults to faults.
 var harms = map[string]harm{
 	"kill": {
 		strike: func(_ *cluster, m *member) error { m.node.Kill(); return nil },
@@ -42,13 +42,13 @@ var harms = map[string]harm{
 	"disk": {strike: fill, heal: free, lasts: 3 * time.Second},
 }
 
-// diskSize is that of a node's file system when disks are filled. What is not used takes no memory.
+// diskSize is the size of a node's file system for the disk fault. Unused space takes no memory.
 const diskSize = "1g"
 
 // filler is the file that fills a disk.
 const filler = "filler"
 
-// mount gives a node a small disk. It ends with the test.
+// mount gives a node a small file system until the test ends.
 func (c *cluster) mount(id int32) string {
 	c.t.Helper()
 	dir := c.t.TempDir()
@@ -64,7 +64,7 @@ func (c *cluster) mount(id int32) string {
 	return dir
 }
 
-// fill takes all space of a node's disk.
+// fill uses up a node's disk space.
 func fill(c *cluster, m *member) error {
 	file, err := os.Create(filepath.Join(c.disks[m.id], filler))
 	if err != nil {
@@ -79,7 +79,7 @@ func fill(c *cluster, m *member) error {
 	return file.Close()
 }
 
-// free gives the space back. A node that could not write has ended, and starts again.
+// free releases the space, and restarts the node if it exited on a failed write.
 func free(ctx context.Context, c *cluster, m *member) error {
 	if err := os.Remove(filepath.Join(c.disks[m.id], filler)); err != nil {
 		return err
@@ -87,12 +87,12 @@ func free(ctx context.Context, c *cluster, m *member) error {
 	select {
 	case <-m.node.Exited():
 		return m.start(ctx)
-	case <-time.After(100 * time.Millisecond): // it is about to end, or not at all
+	case <-time.After(100 * time.Millisecond): // a failing node exits within this time
 		return nil
 	}
 }
 
-// runProgram runs a program of the system.
+// runProgram runs a system command.
 func runProgram(name string, args ...string) error {
 	out, err := exec.Command(name, args...).CombinedOutput()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// watch writes into the history whom each node names as leaders, whenever that changes, until ctx ends. It says where the time
-// went when writes rested.
+// watch logs each node's view of the leaders to the history whenever it changes, until ctx is done. This helps to
+// explain write outages.
 func (c *cluster) watch(ctx context.Context) {
 	for _, m := range c.members {
 		c.watching.Go(func() {
@@ -27,8 +27,8 @@ func (c *cluster) watch(ctx context.Context) {
 	}
 }
 
-// leader is the member that leads a partition, by what the node says that knows most: one that was harmed a moment ago may not have
-// heard of its successor yet.
+// leader returns a partition's leader according to the most up-to-date node. A node that just recovered from a fault
+// may not know its successor yet.
 func (c *cluster) leader(ctx context.Context, partition int) *member {
 	c.t.Helper()
 	var found *member
@@ -49,8 +49,8 @@ func (c *cluster) leader(ctx context.Context, partition int) *member {
 	return found
 }
 
-// replaced returns how long it took until another node says that a member leads nothing any more. Clients may need longer: a node
-// that hangs holds up everybody who waits for an answer of its.
+// replaced returns the time until another node reports that a member leads no partition. Clients may take longer,
+// because a hung node blocks their pending requests.
 func (c *cluster) replaced(ctx context.Context, from *member) time.Duration {
 	began := time.Now()
 	observer := c.members[int(from.id)%members] // the next one
@@ -58,7 +58,7 @@ func (c *cluster) replaced(ctx context.Context, from *member) time.Duration {
 	return time.Since(began)
 }
 
-// ask asks a node for the leaders of a topic's partitions until enough says that it is, or ctx ends.
+// pollLeaders polls a node for a topic's partition leaders until enough returns true or ctx is done.
 func (c *cluster) ask(ctx context.Context, m *member, enough func(leaders []int32) bool) {
 	c.askPartitions(ctx, m, func(partitions []kmsg.MetadataResponseTopicPartition) bool {
 		leaders := make([]int32, len(partitions))
@@ -87,7 +87,7 @@ func (c *cluster) askPartitions(ctx context.Context, m *member, enough func([]km
 	}
 }
 
-// partitionsOf is what one node says, nothing if it does not answer.
+// partitionsOf returns one node's partition metadata, or nil if it does not respond.
 func partitionsOf(ctx context.Context, b *kgo.Broker) []kmsg.MetadataResponseTopicPartition {
 	request, topic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	topic.Topic = kmsg.StringPtr(watched)

@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// TestNodesWithHalfOfTheListeners: of three nodes one has no listener for Kafka's clients and one none for RocketMQ's. Clients of both reach every
-// partition, and a partition has the same number for both.
+// TestNodesWithHalfOfTheListeners runs three nodes, one without a Kafka listener and one without a RocketMQ listener.
+// Clients of both protocols must reach every partition under the same number.
 func TestNodesWithHalfOfTheListeners(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -67,8 +67,8 @@ func TestNodesWithHalfOfTheListeners(t *testing.T) {
 	}
 }
 
-// awaitBrokers waits until new topics would have queues on so many brokers: a node leaves out those of nodes that it has not heard of since they
-// started.
+// awaitBrokers waits until new topics would have queues on n brokers. A node omits the queues of nodes that it has not
+// heard from since they started.
 func awaitBrokers(ctx context.Context, t *testing.T, c *client.Client, n int) {
 	t.Helper()
 	again := time.NewTicker(50 * time.Millisecond)
@@ -90,7 +90,7 @@ func awaitBrokers(ctx context.Context, t *testing.T, c *client.Client, n int) {
 	}
 }
 
-// sendOnce sends a message as producers do: again where it was refused because leaders are just changing.
+// sendOnce sends a message and, like a producer, retries rejections caused by a leader change.
 func sendOnce(ctx context.Context, t *testing.T, c *client.Client, q client.Queue, body string) {
 	t.Helper()
 	for {
@@ -98,7 +98,8 @@ func sendOnce(ctx context.Context, t *testing.T, c *client.Client, q client.Queu
 		if err == nil {
 			return
 		}
-		if refused := new(client.Refused); !errors.As(err, &refused) || !strings.Contains(refused.Remark, "does not lead") {
+		if refused := new(client.Refused); !errors.As(err, &refused) ||
+			!strings.Contains(refused.Remark, "does not lead") && !strings.Contains(refused.Remark, "is not the leader") {
 			t.Fatalf("%+v: %v", q, err)
 		}
 		select {

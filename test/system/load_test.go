@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	// flowTimeout is how long writes may rest, though the goal is three seconds: a busy machine is no failure.
+	// flowTimeout is the longest tolerated write outage. The target is three seconds, but a busy machine must not fail
+	// the test.
 	flowTimeout = 3 * time.Minute
-	// finishTimeout is how long the cluster may take to deliver what is left.
+	// finishTimeout is how long the cluster may take to deliver the remaining records.
 	finishTimeout = 5 * time.Minute
 )
 
-// watched is one of the workload's topics. All of them are spread over the nodes alike.
+// watched is one of the workload's topics. All of them have the same placement.
 const watched = "idempotent"
 
-// startLoad lets clients use the cluster until judge.
+// startLoad runs the workload until checkHistory is called.
 func (c *cluster) startLoad(ctx context.Context) {
 	c.t.Helper()
 	var err error
@@ -30,7 +31,7 @@ func (c *cluster) startLoad(ctx context.Context) {
 		NameServers: c.addresses(func(n *node.Node) string { return n.NameServer }),
 		RocketMQ:    c.addresses(func(n *node.Node) string { return n.RocketMQ }),
 		Replicas:    members, Partitions: 2 * members, Pause: 5 * time.Millisecond,
-		NoTransactions: *older != "", // they wait until the last node is upgraded
+		NoTransactions: *older != "", // transactions block until the last node is upgraded
 	})
 	must.OK(c.t, err)
 	watching, stop := context.WithCancel(ctx)
@@ -50,7 +51,7 @@ func (c *cluster) awaitWrites(ctx context.Context, what string) time.Duration {
 	return rest
 }
 
-// judge ends the load and looks whether the cluster kept its promises.
+// checkHistory stops the workload and checks its history.
 func (c *cluster) judge(ctx context.Context) {
 	c.t.Helper()
 	c.unwatch()

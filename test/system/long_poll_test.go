@@ -11,7 +11,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// TestLongPollWakes lets a pull wait for each message, and tells how long after the message's acknowledgement its answer is there.
+// TestLongPollWakes parks a pull before each message, and reports the latency from the message's acknowledgement to the
+// pull response.
 func TestLongPollWakes(t *testing.T) {
 	t.Parallel()
 	w := openForConsumers(t)
@@ -35,7 +36,7 @@ func TestLongPollWakes(t *testing.T) {
 			answered <- time.Now()
 		}()
 		<-asked
-		<-time.After(2 * time.Millisecond) // most pulls wait by then; for the others it is a message that is there
+		<-time.After(2 * time.Millisecond) // most pulls are parked by then; the others find the message already stored
 		w.produce(i, 1)
 		stored := time.Now()
 		late = append(late, (<-answered).Sub(stored))

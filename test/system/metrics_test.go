@@ -22,11 +22,11 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// A query is an expression with the place that has it.
+// A query is a PromQL expression and its source.
 type query struct{ where, expr string }
 
-// foreign are queries of boards that people bring along: the overview of kafka_exporter (7589), Strimzi's and Confluent's of
-// Kafka's own metrics, RocketMQ 5's native metrics.
+// thirdPartyQueries come from common dashboards: the kafka_exporter overview (7589), Strimzi's and Confluent's for
+// Kafka's own metrics, and RocketMQ 5's native metrics.
 var foreign = []query{
 	{"kafka_exporter: messages", `sum(rate(kafka_topic_partition_current_offset{instance="$instance", topic=~"$topic"}[1m])) by (topic)`},
 	{"kafka_exporter: lag", `sum(kafka_consumergroup_lag{instance="$instance", topic=~"$topic"}) by (consumergroup, topic)`},
@@ -67,7 +67,7 @@ func TestEveryMetricThatIsLookedForIsThere(t *testing.T) {
 	}
 }
 
-// TestMissingMetricsAreSeen: the check above can fail.
+// TestMissingMetricsDetected verifies that the check above can fail.
 func TestMissingMetricsAreSeen(t *testing.T) {
 	t.Parallel()
 	shown := map[string]map[string]bool{"duolog_a_total": {"topic": true}, "duolog_b": {}}
@@ -92,7 +92,7 @@ var (
 // fromPrometheus are labels that a scrape adds.
 var fromPrometheus = []string{"instance", "job"}
 
-// missing says which metrics and labels of an expression are not among those that are shown.
+// missing returns the metrics and labels of an expression that are not exported.
 func missing(expr string, shown map[string]map[string]bool) (complaints []string) {
 	labels := map[string]bool{}
 	for _, found := range nameAndLabels.FindAllStringSubmatch(expr, -1) {
@@ -120,7 +120,7 @@ func missing(expr string, shown map[string]map[string]bool) (complaints []string
 	return complaints
 }
 
-// useBoth has clients of both protocols write and read, one group of each staying behind.
+// useBoth produces and consumes over both protocols, leaving one lagging group for each.
 func useBoth(t *testing.T, b *embedded.Broker) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -137,7 +137,7 @@ func useBoth(t *testing.T, b *embedded.Broker) {
 	write()
 	rocketmq, err := client.Dial(ctx, b.NameServer())
 	must.OK(t, err)
-	defer func() { _ = rocketmq.Close() }() // it only read
+	defer func() { _ = rocketmq.Close() }() // read-only
 	queues, err := rocketmq.Queues(ctx, "orders")
 	must.OK(t, err)
 	found := 0
@@ -151,11 +151,11 @@ func useBoth(t *testing.T, b *embedded.Broker) {
 	}
 }
 
-// scrape returns the labels of every metric that the broker shows.
+// scrape returns the labels of every metric that the broker exports.
 func scrape(t *testing.T, b *embedded.Broker) map[string]map[string]bool {
 	response, err := http.Get("http://" + b.HTTP() + "/metrics")
 	must.OK(t, err)
-	defer func() { _ = response.Body.Close() }() // only read
+	defer func() { _ = response.Body.Close() }() // read-only
 	shown := map[string]map[string]bool{}
 	lines := bufio.NewScanner(response.Body)
 	for lines.Scan() {
@@ -177,7 +177,7 @@ func scrape(t *testing.T, b *embedded.Broker) map[string]map[string]bool {
 
 const grafana = "../../docker/grafana"
 
-// boards are the queries of our panels and of their variables.
+// dashboardQueries returns the queries of the bundled dashboards' panels and variables.
 func boards(t *testing.T) (queries []query) {
 	files, err := filepath.Glob(filepath.Join(grafana, "*.json"))
 	if err != nil || len(files) == 0 {
@@ -216,7 +216,7 @@ func boards(t *testing.T) (queries []query) {
 	return queries
 }
 
-// alerts are the expressions of our rules, each of which says what to look at.
+// alerts returns the expressions of the bundled alert rules, and checks each rule's annotations.
 func alerts(t *testing.T) (queries []query) {
 	text, err := os.ReadFile(filepath.Join(grafana, "alerts.yaml"))
 	must.OK(t, err)
@@ -240,7 +240,7 @@ func alerts(t *testing.T) (queries []query) {
 	return queries
 }
 
-// explains looks for the texts of an alert, and for the section that its runbook names.
+// checkAnnotations checks that an alert has its texts and that its runbook section exists.
 func explains(annotations map[string]string) error {
 	var missing []error
 	for _, key := range []string{"summary", "description"} {

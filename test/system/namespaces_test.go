@@ -8,11 +8,11 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// wires is a network of network namespaces: each node has its own, with a cable to a switch, and so have the clients. The switch
-// has a namespace, too, in which the machine's firewall rules do not count.
+// namespaceNetwork gives each node and the clients a network namespace with a link to a bridge. The bridge has its own
+// namespace, so that the host's firewall rules do not apply.
 type wires struct {
-	subnet string // its first three bytes
-	mark   int    // tells this process's names from others'
+	subnet string // first three octets
+	mark   int    // makes names unique to this process
 }
 
 func newWires(t *testing.T) *wires {
@@ -26,7 +26,7 @@ func newWires(t *testing.T) *wires {
 	}
 	space := func(name string) {
 		run("netns", "add", name)
-		t.Cleanup(func() { // and the cables that end there
+		t.Cleanup(func() { // also deletes the links that end there
 			if err := runProgram("ip", "netns", "del", name); err != nil {
 				t.Error(err)
 			}
@@ -70,7 +70,7 @@ func (w *wires) options(id int32) node.Options {
 	}
 }
 
-// set pulls a node's cable, or plugs it in.
+// set brings a node's link down or up.
 func (w *wires) set(id int32, cut bool) error {
 	state := "up"
 	if cut {

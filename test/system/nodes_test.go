@@ -16,13 +16,13 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// duolog runs a verb of the binary against a node.
+// duolog runs a CLI command against a node.
 func (c *cluster) duolog(m *member, args ...string) string {
 	c.t.Helper()
 	return string(duolog(c.t, append(args, "--bootstrap", m.kafka)...))
 }
 
-// votes says whether exactly these nodes vote in the metadata quorum and are heard of.
+// votes reports whether exactly these nodes are the metadata quorum's voters and are reachable.
 func (c *cluster) votes(ctx context.Context, observer *member, ids ...int32) bool {
 	c.t.Helper()
 	var quorum struct {
@@ -43,7 +43,7 @@ func (c *cluster) votes(ctx context.Context, observer *member, ids ...int32) boo
 	return slices.Equal(active, ids)
 }
 
-// join starts another node, which follows the quorum.
+// join starts another node as an observer of the quorum.
 func (c *cluster) join(ctx context.Context, id int32) *member {
 	c.t.Helper()
 	first := c.members[0]
@@ -66,7 +66,7 @@ func (c *cluster) join(ctx context.Context, id int32) *member {
 	return m
 }
 
-// awaitReplicas waits until every partition has three replicas that are in step, none of them on a node.
+// awaitReplicas waits until every partition has three in-sync replicas, none of them on node without.
 func (c *cluster) awaitReplicas(ctx context.Context, observer *member, without int32) {
 	c.t.Helper()
 	whole := false
@@ -81,8 +81,8 @@ func (c *cluster) awaitReplicas(ctx context.Context, observer *member, without i
 	}
 }
 
-// TestNodesComeAndGo: under load, a node comes back with an empty disk, a fourth one joins, another one is emptied, and an
-// old one is killed and removed for good. The quorum and the shards have three replicas again each time.
+// TestNodesJoinAndLeave runs under load: a node returns with an empty disk, a fourth joins, another is drained, and an
+// original node is killed and removed. After each step the quorum and the shards must have three replicas again.
 func TestNodesComeAndGo(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute)

@@ -24,29 +24,29 @@ const (
 	offsetsTopic = "__consumer_offsets"
 	watchedParts = 12 // partitions in which each group commits
 	watchedEvery = 50 * time.Millisecond
-	pieceBytes   = 16 << 10 // of a partition, at a time: a reader stops amid what was committed at once
+	pieceBytes   = 16 << 10 // per partition and fetch, so that a read ends in the middle of a commit
 )
 
-// watchedGroups commit, each for itself. There are enough for every shard to have some.
+// watchedGroups commit independently. There are enough to cover every shard.
 var watchedGroups = []string{"g0", "g1", "g2", "g3", "g4", "g5", "g6", "g7", "g8", "g9"}
 
-// committed is a commit of a group in one partition; no two are equal, as each has a number of its own in its metadata.
+// committed is a group's commit for one partition. A number in its metadata makes it unique.
 type committed struct {
 	group     string
 	partition int32
 	number    string
 }
 
-// place is where a record of the offsets topic lies.
+// position is the location of a record in the offsets topic.
 type place struct {
 	partition int32
 	offset    int64
 }
 
-// commits has what groups have committed and what monitors have read of it.
+// commits tracks the groups' commits and the records that monitors read for them.
 type commits struct {
 	t     *testing.T
-	topic [16]byte // in which they commit
+	topic [16]byte // id of the topic whose offsets are committed
 
 	mu sync.Mutex
 	// acknowledged commits, in the order of each group.
@@ -55,7 +55,7 @@ type commits struct {
 	count        atomic.Int64
 }
 
-// run commits for a group until ctx ends: some partitions at a time, each time with another offset. Every attempt goes out once, so that none is
+// run commits changing offsets for a few partitions at a time until ctx is done. It never retries, so no commit is
 // stored twice.
 func (c *commits) run(ctx context.Context, client *kgo.Client, group string, rng *rand.Rand) {
 	var coordinator *kgo.Broker
@@ -84,7 +84,7 @@ func (c *commits) run(ctx context.Context, client *kgo.Client, group string, rng
 		req.Topics = append(req.Topics, of)
 		res, err := coordinator.Request(ctx, req)
 		if err != nil || kerr.ErrorForCode(res.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) != nil {
-			coordinator = nil // nobody knows whether it was stored
+			coordinator = nil // the outcome is unknown
 			continue
 		}
 		c.mu.Lock()
@@ -120,7 +120,7 @@ func (c *commits) saw(r *kgo.Record) {
 	c.places[one] = at
 }
 
-// follow reads the topic until ctx ends. No record may come twice.
+// follow reads the topic until ctx is done, and fails on duplicates.
 func (c *commits) follow(ctx context.Context, client *kgo.Client) {
 	last := map[int32]int64{}
 	for ctx.Err() == nil {
@@ -134,7 +134,7 @@ func (c *commits) follow(ctx context.Context, client *kgo.Client) {
 	}
 }
 
-// from reads the topic from some places to its end, in small pieces, and returns the newest commit of each key.
+// from reads the topic from the given offsets to its end in small fetches, and returns the latest commit of each key.
 func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]int64) map[committed]place {
 	c.t.Helper()
 	ends, err := kadm.NewClient(connect(c.t, kafkaOf(nodes))).ListEndOffsets(ctx, offsetsTopic)
@@ -159,7 +159,7 @@ func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]
 		fetches.EachRecord(func(r *kgo.Record) {
 			c.saw(r)
 			key := kmsg.NewOffsetCommitKey()
-			_ = key.ReadFrom(r.Key) // saw has done the same
+			_ = key.ReadFrom(r.Key) // already validated by saw
 			newest[committed{group: key.Group, partition: key.Partition}] = place{r.Partition, r.Offset}
 			if end, _ := ends.Lookup(offsetsTopic, r.Partition); r.Offset == end.Offset-1 {
 				left--
@@ -169,7 +169,8 @@ func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]
 	return newest
 }
 
-// check looks whether a monitor finds each acknowledged commit, and whether one that begins anywhere comes to the newest of each key.
+// check verifies that a monitor finds every acknowledged commit, and that a monitor starting at any offset reaches the
+// latest commit of each key.
 func (c *commits) check(ctx context.Context, nodes []*node.Node, rng *rand.Rand) {
 	c.t.Helper()
 	newest := c.from(ctx, nodes, nil)
@@ -192,8 +193,8 @@ func (c *commits) check(ctx context.Context, nodes []*node.Node, rng *rand.Rand)
 	}
 }
 
-// TestMonitorsReadGroupsOfACluster: who reads __consumer_offsets while its leaders are killed, stopped and come back gets each commit once, and
-// each has the same offset for whoever reads it, whenever and from whichever node.
+// TestMonitorsReadGroupsOfACluster reads __consumer_offsets while its leaders are killed, stopped and restarted. Each
+// commit must appear exactly once, at the same offset for every reader, time and node.
 func TestMonitorsReadGroupsOfACluster(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -21,7 +21,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// said is what was seen of a cluster after a harm, and how long after it.
+// observation is a diagnostic result and the time since the fault.
 type said struct {
 	what  string
 	after time.Duration
@@ -29,16 +29,16 @@ type said struct {
 
 func (s said) String() string { return fmt.Sprintf("after %.1f s: %s", s.after.Seconds(), s.what) }
 
-// TestWhatIsSaidOfLostNodes: whoever asks the node that is left learns within seconds that writes fail, and why. The log of the test is the
-// table of docs/cluster.md.
+// TestOutageDiagnostics checks that the surviving node reports within seconds that writes fail, and why. The test's log
+// is the source of the table in docs/cluster.md.
 func TestWhatIsSaidOfLostNodes(t *testing.T) {
 	t.Parallel()
-	const soon = 30 * time.Second // on a busy machine, and with clients' own time-outs for nodes that hang; docs/cluster.md has the usual times
+	const soon = 30 * time.Second // allows for a busy machine and client timeouts on hung nodes; docs/cluster.md has typical times
 	for _, test := range []struct {
 		name   string
 		harm   func(c *cluster) error
-		writes bool   // go on
-		cure   string // in the first line of doctor
+		writes bool   // writes continue
+		cure   string // expected in the first line of doctor
 	}{
 		{"one of three is killed", func(c *cluster) error { c.members[0].node.Kill(); return nil }, true, "start node 1"},
 		{"two of three are killed", func(c *cluster) error { c.members[0].node.Kill(); c.members[1].node.Kill(); return nil }, false, "start nodes 1 and 2"},
@@ -55,7 +55,7 @@ func TestWhatIsSaidOfLostNodes(t *testing.T) {
 			must.OK(t, left.produceRocketMQ(ctx))
 			began := time.Now()
 			must.OK(t, test.harm(c))
-			// until asks until the answer is the last one that is expected.
+			// until polls until the probe returns its expected final result.
 			until := func(ask func() (string, bool)) said {
 				for {
 					text, done := ask()
@@ -85,7 +85,7 @@ func TestWhatIsSaidOfLostNodes(t *testing.T) {
 			})
 			asking.Go(func() {
 				doctor = until(func() (string, bool) {
-					out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", left.kafka).Output() // its status says that something is wrong
+					out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", left.kafka).Output() // exits non-zero when it finds a problem
 					first, _, _ := strings.Cut(string(out), "\n")
 					return first, strings.Contains(first, test.cure)
 				})
@@ -116,19 +116,19 @@ func TestWhatIsSaidOfLostNodes(t *testing.T) {
 			}
 			for _, args := range [][]string{{"quorum", "status"}, {"topic", "describe", "orders"}} {
 				asked := time.Now()
-				out, _ := exec.CommandContext(ctx, node.Binary, append(args, "--bootstrap", left.kafka)...).CombinedOutput() // that of quorum status says that it has no leader
-				if took := time.Since(asked); took > soon || !strings.Contains(string(out), "no leader") && !strings.Contains(string(out), "no writes") {
+				out, _ := exec.CommandContext(ctx, node.Binary, append(args, "--bootstrap", left.kafka)...).CombinedOutput() // quorum status exits non-zero without a leader
+				if took := time.Since(asked); took > soon || !strings.Contains(string(out), "no leader") && !strings.Contains(string(out), "unavailable for writes") {
 					t.Errorf("%v after %v: %s", args, took, out)
 				}
 			}
 			for _, m := range c.members {
-				_ = m.node.Resume() // so that it can end
+				_ = m.node.Resume() // so that it can exit
 			}
 		})
 	}
 }
 
-// get is the status and the text of a page of a node.
+// get returns the status and body of a node's HTTP page.
 func (m *member) get(ctx context.Context, page string) string {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.node.HTTP+page, nil)
 	if err != nil {
@@ -139,11 +139,11 @@ func (m *member) get(ctx context.Context, page string) string {
 		return err.Error()
 	}
 	text, _ := io.ReadAll(response.Body)
-	_ = response.Body.Close() // it was read
+	_ = response.Body.Close() // read-only
 	return fmt.Sprintf("%d %s", response.StatusCode, strings.TrimSpace(string(text)))
 }
 
-// produceKafka has a new client write one record, and returns the first answer.
+// produceKafka writes one record with a new client and returns the first result.
 func (m *member) produceKafka(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -155,7 +155,7 @@ func (m *member) produceKafka(ctx context.Context) error {
 	return c.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr()
 }
 
-// produceRocketMQ has a new client send one message.
+// produceRocketMQ sends one message with a new client.
 func (m *member) produceRocketMQ(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -163,7 +163,7 @@ func (m *member) produceRocketMQ(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // it was answered
+	defer func() { _ = c.Close() }() // no requests are pending
 	queues, err := c.Queues(ctx, "orders")
 	if err != nil {
 		return err

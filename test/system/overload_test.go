@@ -19,11 +19,11 @@ import (
 
 const (
 	heavyBytes = 100 << 10
-	heavyCount = 150 // for each protocol; far more than the log's budget holds
+	heavyCount = 150 // per protocol; far exceeds the log's memory budget
 )
 
-// TestOverloadSlowsProducers stops the disk while clients of both protocols send more than the node may hold. It must stop reading from
-// them, and when the disk goes on every message must be stored, without an error that anybody saw.
+// TestOverloadSlowsProducers stalls the disk while clients of both protocols send more than the node may buffer. The
+// node must stop reading from them, and store every message without a client error once the disk resumes.
 func TestOverloadSlowsProducers(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -40,7 +40,7 @@ func TestOverloadSlowsProducers(t *testing.T) {
 	must.OK(t, kafka.ProduceSync(ctx, kgo.StringRecord("the first")).FirstErr())
 	rocketmq, err := client.Dial(ctx, b.NameServer)
 	must.OK(t, err)
-	defer func() { _ = rocketmq.Close() }() // everything has its answer
+	defer func() { _ = rocketmq.Close() }() // all sends have completed
 	queues, err := rocketmq.Queues(ctx, "orders")
 	must.OK(t, err)
 

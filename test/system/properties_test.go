@@ -15,8 +15,8 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// TestServerPropertiesOfKafka4: three nodes with the settings that Kafka's documentation has, which name the others' addresses and no ids,
-// are one cluster, also when they were killed while they waited for each other.
+// TestServerPropertiesOfKafka4 checks that three nodes form a cluster with the settings from Kafka's documentation,
+// which list peer addresses without ids, even if they are killed while waiting for each other.
 func TestServerPropertiesOfKafka4(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

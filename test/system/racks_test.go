@@ -15,10 +15,10 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// valueBytes is the size of the values that a stream has.
+// valueBytes is the value size of a stream's records.
 const valueBytes = 500
 
-// stream writes numbered records into partition 0 until its end.
+// stream writes numbered records to partition 0 until end is called.
 type stream struct {
 	t      *testing.T
 	client *kgo.Client
@@ -45,7 +45,7 @@ func startStream(ctx context.Context, t *testing.T, nodes []*node.Node) *stream 
 	return s
 }
 
-// end returns how many records there are, all of them acknowledged.
+// end stops the stream and returns the number of records, all acknowledged.
 func (s *stream) end(ctx context.Context) int {
 	s.t.Helper()
 	s.stop()
@@ -69,7 +69,7 @@ func newReader(t *testing.T, nodes []*node.Node, options ...kgo.Opt) *streamRead
 	return &streamReader{t: t, client: connect(t, kafkaOf(nodes), append(options, kgo.ConsumePartitions(from))...)}
 }
 
-// until reads up to a record at least, each in its place.
+// until reads at least up to record end, and checks the order.
 func (r *streamReader) until(ctx context.Context, end int) {
 	r.t.Helper()
 	for r.next < end {
@@ -88,8 +88,8 @@ func (r *streamReader) until(ctx context.Context, end int) {
 
 const followerBytes = "duolog_kafka_follower_fetch_bytes_total"
 
-// TestConsumersReadInTheirRack: clients that say where they are get their records from the replica there, in order, and miss none
-// when the leader is killed.
+// TestConsumersReadInTheirRack checks that clients with a rack fetch from the replica in that rack, in order, and miss
+// no record when the leader is killed.
 func TestConsumersReadInTheirRack(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

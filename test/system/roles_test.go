@@ -15,9 +15,9 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// TestControllersAndBrokers: three nodes only vote, three only serve. Under the load of clients of both protocols one controller is
-// killed, which nobody notices, and then another: now nothing can decide about topics, and the brokers say so and go on serving. With
-// one controller back, all is as before.
+// TestControllersAndBrokers runs three controller-only and three broker-only nodes under load from both protocols.
+// Killing one controller has no visible effect. Killing a second one blocks topic changes, which the brokers report
+// while they keep serving. Restarting one controller restores normal operation.
 func TestControllersAndBrokers(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
@@ -81,7 +81,7 @@ func TestControllersAndBrokers(t *testing.T) {
 	controllers[1].Kill()
 	eventually(ctx, t, "the brokers say that the quorum is lost", func() bool {
 		for _, b := range brokers {
-			if !strings.Contains(health(t, b), "the metadata quorum has no leader in reach") {
+			if !strings.Contains(health(t, b), "the metadata quorum has no reachable leader") {
 				return false
 			}
 		}
@@ -101,7 +101,7 @@ func TestControllersAndBrokers(t *testing.T) {
 	finish(ctx, t, clients)
 }
 
-// health is what a node says of itself.
+// health returns a node's health report.
 func health(t *testing.T, n *node.Node) string {
 	t.Helper()
 	text, err := node.Get(t.Context(), n.HTTP, "/healthz")

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// TestSettingsOfACluster: what is set on all nodes by one of them holds on the others; what is set on one holds there alone; and
-// an address that one node changes is told by all.
+// TestSettingsOfACluster checks that a cluster-wide setting applies on all nodes, a per-node setting only on that node,
+// and that all nodes advertise a node's changed address.
 func TestSettingsOfACluster(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -29,7 +29,7 @@ func TestSettingsOfACluster(t *testing.T) {
 			t.Errorf("node %d: %s", i+1, got)
 		}
 	}
-	if found := c.duolog(c.members[2], "doctor"); strings.Count(found, "listener PLAINTEXT: Kafka clients reach") != 3 || !strings.Contains(found, "3 of 3 voters") {
+	if found := c.duolog(c.members[2], "doctor"); strings.Count(found, "listener PLAINTEXT: Kafka clients can reach") != 3 || !strings.Contains(found, "3 of 3 voters") {
 		t.Errorf("the doctor says\n%s", found)
 	}
 	c.duolog(c.members[1], "config", "set", "advertised.listeners=PLAINTEXT://moved.example:1234")

@@ -35,7 +35,7 @@ func (g *sharedGroup) write(n int) {
 	g.produced += n
 }
 
-// all waits until everything was read, and checks that nothing was read twice.
+// all waits until all records are read, and checks for duplicates.
 func (g *sharedGroup) all() {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
@@ -46,7 +46,8 @@ func (g *sharedGroup) all() {
 	}
 }
 
-// byRocketMQ lets a push consumer of the group read what is there, and stops it: it then tells how far it has come.
+// byRocketMQ reads the available records with a push consumer of the group, then stops the consumer, which commits its
+// offsets.
 func (g *sharedGroup) byRocketMQ() {
 	g.t.Helper()
 	c := consumeRocketMQ(g.t, g.nameServer, group, func(m *primitive.MessageExt) {
@@ -55,7 +56,7 @@ func (g *sharedGroup) byRocketMQ() {
 	})
 	g.all()
 	g.isMember()
-	for c.GetOffsetDiffMap()[topic] != 0 { // the client counts a message as consumed a moment after it has shown it
+	for c.GetOffsetDiffMap()[topic] != 0 { // the client counts a message as consumed shortly after the callback
 		runtime.Gosched()
 	}
 	must.OK(g.t, c.Shutdown())
@@ -63,8 +64,8 @@ func (g *sharedGroup) byRocketMQ() {
 	eventually(g.t.Context(), g.t, "what the RocketMQ consumer told is what Kafka sees", func() bool { return g.lag() == 0 })
 }
 
-// isMember: Kafka's administrator sees the RocketMQ consumer in the group, and can't delete the group meanwhile. A coordinator that has just begun
-// hears of RocketMQ's consumers a moment later.
+// isMember checks that the Kafka admin API shows the RocketMQ consumer in the group and cannot delete the group. A new
+// coordinator learns of RocketMQ consumers after a short delay.
 func (g *sharedGroup) isMember() {
 	g.t.Helper()
 	var described kadm.DescribedGroups
@@ -83,7 +84,8 @@ func (g *sharedGroup) isMember() {
 	}
 }
 
-// left: nobody is in the group. A RocketMQ consumer's Shutdown ends its connection without waiting for an answer.
+// left reports whether the group is empty. A RocketMQ consumer's Shutdown closes its connection without waiting for a
+// response.
 func (g *sharedGroup) left() bool {
 	g.t.Helper()
 	described, err := g.admin.DescribeGroups(g.t.Context(), group)
@@ -91,7 +93,7 @@ func (g *sharedGroup) left() bool {
 	return described[group].State == "Empty"
 }
 
-// byKafka does the same with a consumer of the same group.
+// byKafka is like byRocketMQ, with a Kafka consumer of the same group.
 func (g *sharedGroup) byKafka() {
 	g.t.Helper()
 	c := connect(g.t, []string{g.kafka}, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
@@ -108,7 +110,7 @@ func (g *sharedGroup) byKafka() {
 	must.OK(g.t, c.CommitUncommittedOffsets(g.t.Context()))
 }
 
-// TestBothProtocolsShareAGroup takes turns.
+// TestBothProtocolsShareAGroup alternates between RocketMQ and Kafka consumers in one group.
 func TestBothProtocolsShareAGroup(t *testing.T) {
 	t.Parallel()
 	g := &sharedGroup{testBroker: openTestBroker(t, broker.Options{}), Tally: history.NewTally()}

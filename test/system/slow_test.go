@@ -18,8 +18,8 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// TestSlowWritesSayWhere: with a bound that everything exceeds, a write by either protocol is told of with its topic, its size and
-// the log's share.
+// TestSlowWritesAreLogged sets a threshold that every request exceeds, and checks that a write over either protocol is
+// logged with its topic, size and time spent in the log.
 func TestSlowWritesSayWhere(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -34,7 +34,7 @@ func TestSlowWritesSayWhere(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			b := embedded.Open(t, broker.Options{SlowRequest: 1, Logger: slog.New(slog.NewTextHandler(log, nil))})
-			// There is one line a second: writes go on until one of them is what it is about.
+			// Logging is limited to one line per second, so write until a line matches.
 			want := regexp.MustCompile(c.want)
 			c.write(t, ctx, b, func() bool { return want.MatchString(log.String()) })
 		})
@@ -53,7 +53,7 @@ func writeRocketMQ(t *testing.T, ctx context.Context, b *embedded.Broker, seen f
 		producer.WithInstanceName(t.Name()), producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())
-	defer func() { _ = p.Shutdown() }() // everything has its answer
+	defer func() { _ = p.Shutdown() }() // all sends have completed
 	for !seen() {
 		if _, err := p.SendSync(ctx, primitive.NewMessage("orders", []byte("paid"))); err != nil {
 			t.Fatal(err)

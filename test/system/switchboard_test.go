@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// switchboard carries all connections between nodes. To a node that is cut off, and from it, nothing passes; the connections
-// stay open, and what was sent meanwhile arrives late, as in a network that loses packets.
+// peerProxy forwards all connections between nodes. No traffic passes to or from an isolated node. Its connections stay
+// open and the data arrives late, as on a network that drops packets.
 type switchboard struct {
 	mu      sync.Mutex // guards the rest
 	cut     map[int32]bool
@@ -24,7 +24,7 @@ func newSwitchboard() *switchboard {
 	return &switchboard{cut: map[int32]bool{}, changed: make(chan struct{}), open: map[net.Conn]struct{}{}}
 }
 
-// cutOff cuts a node off, or lets it in again.
+// cutOff isolates a node or reconnects it.
 func (s *switchboard) cutOff(node int32, cut bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,7 +33,7 @@ func (s *switchboard) cutOff(node int32, cut bool) {
 	s.changed = make(chan struct{})
 }
 
-// pass waits until two nodes can hear each other; false says that the switchboard is closed.
+// pass waits until two nodes can reach each other. It returns false if the proxy is closed.
 func (s *switchboard) pass(a, b int32) bool {
 	for {
 		s.mu.Lock()
@@ -46,7 +46,7 @@ func (s *switchboard) pass(a, b int32) bool {
 	}
 }
 
-// serve takes the connections that are meant for a node, until l is closed.
+// serve accepts connections for a node until l is closed.
 func (s *switchboard) serve(l net.Listener, node int32, address string) {
 	s.running.Go(func() {
 		for {
@@ -59,11 +59,10 @@ func (s *switchboard) serve(l net.Listener, node int32, address string) {
 	})
 }
 
-// hello is the length of what a node says at least when it opens a connection, see docs/format/peer.md; its last four bytes are
-// the node's number.
+// hello is the minimum length of the peer handshake (docs/format/peer.md). Its last four bytes are the node id.
 const hello = 4 + 1 + len("duolog peer") + 2 + 4 + 4
 
-// connect carries one connection.
+// connect forwards one connection.
 func (s *switchboard) connect(from net.Conn, node int32, address string) {
 	defer s.hold(from)()
 	head := make([]byte, hello)
@@ -91,9 +90,9 @@ func (s *switchboard) connect(from net.Conn, node int32, address string) {
 	<-back
 }
 
-// carry copies what comes from one side, while the two nodes hear each other.
+// carry copies data in one direction while the two nodes can reach each other.
 func (s *switchboard) carry(to, from net.Conn, a, b int32) {
-	defer func() { _ = errors.Join(to.Close(), from.Close()) }() // whoever reads the other way ends, too
+	defer func() { _ = errors.Join(to.Close(), from.Close()) }() // also stops the opposite direction
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
@@ -102,13 +101,13 @@ func (s *switchboard) carry(to, from net.Conn, a, b int32) {
 			err = errors.Join(err, werr)
 		}
 		if err != nil {
-			s.pass(a, b) // the end of a connection is not heard either
+			s.pass(a, b) // a partition delays the close as well
 			return
 		}
 	}
 }
 
-// hold remembers a connection until the returned function closes it.
+// hold tracks a connection until the returned function closes it.
 func (s *switchboard) hold(c net.Conn) (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +123,7 @@ func (s *switchboard) hold(c net.Conn) (release func()) {
 	}
 }
 
-// close ends all connections. The listeners must be closed.
+// close closes all connections. The listeners must already be closed.
 func (s *switchboard) close() {
 	s.mu.Lock()
 	s.closed = true

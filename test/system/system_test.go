@@ -19,13 +19,13 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-var seed = flag.Uint64("seed", 0, "seed of what happens at random; 0: as each test likes")
+var seed = flag.Uint64("seed", 0, "random seed; 0 lets each test choose")
 
-// asConsumer is the life of this program where a test has started it as a consumer. It is nil under the race detector.
+// asConsumer is the main function when a test starts this binary as a consumer. It is nil under the race detector.
 var asConsumer func()
 
 func TestMain(m *testing.M) {
-	rlog.SetLogLevel("fatal") // the RocketMQ client logs much
+	rlog.SetLogLevel("fatal") // the RocketMQ client is verbose
 	if asConsumer != nil {
 		asConsumer()
 	}
@@ -36,11 +36,11 @@ const (
 	topic = "orders"
 	group = "billing"
 
-	// patience ends what hangs. Nothing else waits for so long; a busy machine is slow.
+	// testTimeout aborts hung tests. It is generous for busy machines.
 	patience = 5 * time.Minute
 )
 
-// start runs a node that ends with the test.
+// start runs a node until the test ends.
 func start(ctx context.Context, t *testing.T, o node.Options) *node.Node {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -48,7 +48,7 @@ func start(ctx context.Context, t *testing.T, o node.Options) *node.Node {
 	return startAll(ctx, t, []node.Options{o})[0]
 }
 
-// startAll does the same with nodes that need each other.
+// startAll is like start, for nodes that must start together.
 func startAll(ctx context.Context, t *testing.T, all []node.Options) []*node.Node {
 	t.Helper()
 	nodes, err := node.StartAll(ctx, all)
@@ -70,7 +70,7 @@ func killAll(nodes []*node.Node) {
 	}
 }
 
-// kafkaOf are the addresses of nodes for Kafka's clients, as far as they have any.
+// kafkaOf returns the Kafka addresses of the nodes that have one.
 func kafkaOf(nodes []*node.Node) (all []string) {
 	for _, n := range nodes {
 		if n.Kafka != "" {
@@ -80,7 +80,7 @@ func kafkaOf(nodes []*node.Node) (all []string) {
 	return all
 }
 
-// connect makes a client that ends with the test. It writes to the topic unless an option says otherwise.
+// connect creates a client that is closed when the test ends. It produces to topic by default.
 func connect(t *testing.T, kafka []string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(kafka...), kgo.DefaultProduceTopic(topic)}, options...)...)
@@ -89,7 +89,7 @@ func connect(t *testing.T, kafka []string, options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// consumeRocketMQ starts a push consumer that begins with the topic's first message. take gets them, several at a time.
+// consumeRocketMQ starts a push consumer at the topic's first message. take is called concurrently.
 func consumeRocketMQ(t *testing.T, nameServer, group string, take func(*primitive.MessageExt), options ...consumer.Option) rocketmq.PushConsumer {
 	t.Helper()
 	c, err := rocketmq.NewPushConsumer(append(options, consumer.WithGroupName(group), consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
@@ -105,7 +105,7 @@ func consumeRocketMQ(t *testing.T, nameServer, group string, take func(*primitiv
 	return c
 }
 
-// eventually asks again and again until something is so.
+// eventually polls until a condition holds.
 func eventually(ctx context.Context, t *testing.T, what string, is func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -134,7 +134,7 @@ func duolog(t *testing.T, args ...string) []byte {
 	return out
 }
 
-// metric is what a node shows of a metric without labels.
+// metric returns the value of a node's unlabeled metric.
 func metric(t *testing.T, address, name string) float64 {
 	t.Helper()
 	values, err := node.Metrics(t.Context(), address, name)
@@ -142,7 +142,7 @@ func metric(t *testing.T, address, name string) float64 {
 	return values[0]
 }
 
-// finish ends a load and looks whether the cluster kept its promises.
+// finish stops a workload and checks its history.
 func finish(ctx context.Context, t *testing.T, clients *load.Workload) {
 	t.Helper()
 	report, err := clients.Finish(ctx)

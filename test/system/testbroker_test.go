@@ -17,10 +17,10 @@ import (
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 
-// queues is how many the topic of a broker has.
+// queues is the queue count of a testBroker's topic.
 const queues = 4
 
-// testBroker is a broker in this process with a topic.
+// testBroker is an embedded broker with one topic.
 type testBroker struct {
 	t          *testing.T
 	kafka      string
@@ -43,7 +43,7 @@ func openTestBroker(t *testing.T, o broker.Options) *testBroker {
 	return w
 }
 
-// produce writes numbered records, in turn to all queues.
+// produce writes numbered records to all queues round-robin.
 func (w *testBroker) produce(from, n int) {
 	w.t.Helper()
 	records := make([]*kgo.Record, n)
@@ -54,7 +54,7 @@ func (w *testBroker) produce(from, n int) {
 	must.OK(w.t, w.client.ProduceSync(w.t.Context(), records...).FirstErr())
 }
 
-// lag is how far the group is behind, as Kafka's tools reckon it; -1 while a queue has no committed offset.
+// lag returns the group's lag as Kafka's tools compute it, or -1 while a queue has no committed offset.
 func (w *testBroker) lag() int64 {
 	w.t.Helper()
 	committed, err := w.admin.FetchOffsets(w.t.Context(), group)

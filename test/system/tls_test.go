@@ -10,7 +10,8 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-// TestClusterInTLS: nodes that know each other by certificates lose nothing when a leader dies, and take new certificates while they run.
+// TestClusterInTLS checks that nodes using mutual TLS lose no data when a leader dies, and reload certificates at run
+// time.
 func TestClusterInTLS(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()

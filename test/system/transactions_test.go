@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// books is a producer's own database: it says at once what it knows, or when it is asked.
+// localDatabase is a transaction listener that decides either immediately or on a transaction check.
 type books struct{}
 
 var states = map[string]primitive.LocalTransactionState{
@@ -43,7 +43,7 @@ func (books) CheckLocalTransaction(m *primitive.MessageExt) primitive.LocalTrans
 	return primitive.CommitMessageState
 }
 
-// sendPrepared sends messages by a producer of the group that is new each time.
+// sendPrepared sends messages with a new producer of the group.
 func sendPrepared(t *testing.T, nameServer, instance string, bodies ...string) {
 	t.Helper()
 	p, err := rocketmq.NewTransactionProducer(books{}, producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
@@ -58,8 +58,8 @@ func sendPrepared(t *testing.T, nameServer, instance string, bodies ...string) {
 	}
 }
 
-// TestDecisionsOutliveTheNode prepares messages that nobody decides about, kills the node, and lets another producer of the
-// group be asked.
+// TestHalfMessagesSurviveCrash sends half messages without a decision, kills the node, and has another producer of the
+// group respond to the transaction checks.
 func TestDecisionsOutliveTheNode(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
