@@ -6,7 +6,7 @@ import { build } from 'esbuild'
 
 const read = (path) => readFileSync(path, 'utf8')
 
-// The libraries' licenses ask to be included in every copy.
+// The libraries' licenses must be included in every copy.
 const libraries = Object.keys(JSON.parse(read('package.json')).dependencies)
 const licenses = libraries.map((name) => `/*! ${name}\n\n${read(`node_modules/${name}/LICENSE`)}*/`)
 

@@ -1,6 +1,6 @@
 import { defineConfig } from '@playwright/test'
 
-// `make console-test` starts the clusters and then these tests. Timeouts only end a test that hangs: no test asserts how long something takes.
+// `make console-test` starts the clusters and runs these tests. Timeouts only catch hangs: no test asserts a duration.
 export default defineConfig({
   testDir: 'tests',
   outputDir: '../../bin/browser-failures',
@@ -12,7 +12,7 @@ export default defineConfig({
   use: {
     actionTimeout: 90_000,
     locale: 'en',
-    timezoneId: 'Asia/Shanghai', // not UTC, so that a missing conversion shows
+    timezoneId: 'Asia/Shanghai', // not UTC, to expose missing time zone conversions
     viewport: { width: 1280, height: 800 },
     screenshot: 'only-on-failure',
     launchOptions: {
@@ -20,7 +20,7 @@ export default defineConfig({
       args: ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
     },
   },
-  // The tours see the data as the shop wrote it, and the other tests then change it.
+  // The tour runs first, on the unmodified demo data; the other tests change that data.
   projects: [
     { name: 'tour', testMatch: 'tour.spec.ts' },
     { name: 'use', testIgnore: 'tour.spec.ts' },

@@ -1,4 +1,4 @@
-// Command lines that do what the console does. People paste them into a shell, so every name is quoted.
+// Builds the command lines equivalent to console actions. Users paste them into a shell, so every name is quoted.
 import { apiUrl, session } from './api/client'
 
 type Flags = Record<string, string | number | boolean | string[] | undefined>
@@ -6,7 +6,7 @@ type Flags = Record<string, string | number | boolean | string[] | undefined>
 export function quote(word: string) {
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word
   if (!/\p{Cc}/u.test(word)) return `'${word.replaceAll("'", `'\\''`)}'`
-  // A terminal would act on control characters while they are pasted.
+  // Escape control characters, which a terminal would interpret on paste.
   const escape = (char: string) => (char === '\n' ? '\\n' : encodeURIComponent(char).replaceAll('%', '\\x'))
   return `$'${word.replace(/['\\]/g, '\\$&').replace(/\p{Cc}/gu, escape)}'`
 }
@@ -15,7 +15,7 @@ export const userName = (principal: string) => principal.replace(/^User:/, '')
 
 const login = () => (session.value?.loggedIn ? userName(session.value.principal) : undefined)
 
-/** cli writes a duolog command. It leaves out flags that are empty or false. */
+/** cli builds a duolog command. It omits flags that are empty or false. */
 export function cli(verb: string, args: (string | number)[] = [], flags: Flags = {}) {
   const all: Flags = { ...flags, bootstrap: flags.bootstrap ?? session.value?.bootstrap, login: login() }
   const options = Object.entries(all).flatMap(([name, value]) => {
@@ -32,7 +32,7 @@ export function url(path: (string | number)[], query: Record<string, string> = {
   return [apiUrl, ...path.map(encodeURIComponent)].join('/') + (search && `?${search}`)
 }
 
-/** curl is for what the duolog command has no verb for. */
+/** curl builds a curl command, for operations that have no duolog subcommand. */
 export function curl(method: string, address: string, body?: object) {
   const user = login()
   const words = ['curl', '-X', method, address]

@@ -1,6 +1,6 @@
 import { t } from './i18n'
 
-/** What a cell shows that has no value. */
+/** The placeholder for an empty cell. */
 export const none = '–'
 
 export const second = 1000
@@ -8,7 +8,7 @@ export const minute = 60 * second
 export const hour = 60 * minute
 export const day = 24 * hour
 
-// Both languages write digits alike.
+// Both languages use the same number format.
 const decimal = new Intl.NumberFormat('en', { maximumFractionDigits: 1 })
 
 export const number = (value: number) => decimal.format(value >= 100 ? Math.round(value) : value)
@@ -16,7 +16,7 @@ export const rate = (value: number) => t('{n}/s', { n: number(value) })
 export const percent = (share: number) => `${Math.round(share * 100)}%`
 export const sum = (values: number[]) => values.reduce((a, b) => a + b, 0)
 
-/** The API gives -1 for an offset or a leader that is unknown. */
+/** The API returns -1 for an unknown offset or leader. */
 export const known = (value: number) => (value < 0 ? none : number(value))
 
 export function bytes(value: number) {
@@ -35,14 +35,14 @@ export function duration(ms: number) {
 
 export const age = (since: number) => duration(Date.now() - since)
 
-/** dateTime writes the browser's local time as 2026-11-25 09:00:00.000. */
+/** dateTime formats a time in the browser's time zone, as 2026-11-25 09:00:00.000. */
 export function dateTime(time: string | number) {
   const date = new Date(time)
   const local = new Date(date.getTime() - date.getTimezoneOffset() * minute)
   return Number.isNaN(local.getTime()) ? none : local.toISOString().replace('T', ' ').slice(0, -1)
 }
 
-/** isoTime converts a local time. It leaves other text as it is, and the node says what is wrong with it. */
+/** isoTime converts a local time to ISO 8601. Invalid input is passed through, so that the node reports the error. */
 export const isoTime = (text: string) => (Number.isNaN(Date.parse(text)) ? text : new Date(text).toISOString())
 
 export const optionalNumber = (text: string) => (text === '' ? undefined : Number(text))

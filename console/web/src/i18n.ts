@@ -1,7 +1,7 @@
 import { language } from './preferences'
 import chinese from './zh-CN.json'
 
-/** t translates an English text and fills in its {placeholders}. A text that zh-CN.json lacks is a type error. */
+/** t translates an English text and fills in its {placeholders}. A text missing from zh-CN.json is a type error. */
 export function t(english: keyof typeof chinese, values: Record<string, string | number> = {}): string {
   const text = language.value === 'zh-CN' ? chinese[english] : english
   return text.replace(/\{(\w+)\}/g, (_, name: string) => String(values[name]))

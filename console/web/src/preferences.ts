@@ -1,6 +1,6 @@
 import { Store } from './store'
 
-/** A preference survives a reload. Where the browser forbids storage, it lasts as long as the page. */
+/** A preference persists across reloads. If the browser blocks storage, it is kept in memory only. */
 function preference<T extends string>(key: string, choices: T[], fallback: T) {
   try {
     const saved = localStorage.getItem(key)

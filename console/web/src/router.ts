@@ -1,4 +1,4 @@
-// Routes live in the URL's fragment, as in #/topics/orders/messages?key=order-42. The node then serves one page, under any path prefix.
+// Routes are in the URL fragment, as in #/topics/orders/messages?key=order-42, so the node serves one page under any path prefix.
 import { Store } from './store'
 
 export type Params = Record<string, string | number | undefined>
@@ -7,7 +7,7 @@ function decode(segment: string) {
   try {
     return decodeURIComponent(segment)
   } catch {
-    return segment // somebody typed a name such as %DLQ%billing without escaping it
+    return segment // an unescaped name, such as %DLQ%billing
   }
 }
 
@@ -19,7 +19,7 @@ function parse() {
 export const route = new Store(parse())
 addEventListener('hashchange', () => route.set(parse()))
 
-/** href always starts with "#/", so no stored name can turn a link into another site's. */
+/** href always starts with "#/", so a stored name cannot produce a link to another site. */
 export function href(path: string[], params: Params = {}) {
   const query = new URLSearchParams()
   for (const [name, value] of Object.entries(params)) {
@@ -35,7 +35,7 @@ export function navigate(path: string[], params?: Params) {
 
 export const param = (name: string) => route.value.params.get(name) ?? ''
 
-/** setParams changes filters of the current page, without an entry in the browser's history. */
+/** setParams updates the filters of the current page without adding a browser history entry. */
 export function setParams(params: Params) {
   history.replaceState(null, '', href(route.value.path, { ...Object.fromEntries(route.value.params), ...params }))
   route.set(parse())

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 
-/** A Store holds a value that components in different places share. */
+/** A Store holds a value shared between components. */
 export class Store<T> {
   private listeners = new Set<(value: T) => void>()
 
@@ -22,7 +22,7 @@ export class Store<T> {
   }
 }
 
-/** useStore renders the component again whenever the store changes. */
+/** useStore re-renders the component whenever the store changes. */
 export function useStore<T>(store: Store<T>): T {
   const [, setValue] = useState(store.value)
   useLayoutEffect(() => store.subscribe(setValue), [store])

@@ -1,4 +1,4 @@
-// Messages that wait for an operator: delayed ones, dead letters and transactions.
+// Operator actions on delayed messages, dead letters and transactions.
 import { expect } from '@playwright/test'
 import { button, duolog, fill, open, rows, submit, test } from './lab'
 
@@ -37,7 +37,7 @@ test('dead letters are redriven', async ({ page }) => {
   await expect(page.getByText('No dead letters')).toBeVisible()
 })
 
-test('transactions of both protocols are decided', async ({ page }) => {
+test('Kafka and RocketMQ transactions are resolved', async ({ page }) => {
   await open(page, 'transactions')
   for (const [name, action] of [
     ['order-801', 'Roll back'],

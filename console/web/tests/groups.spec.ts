@@ -8,8 +8,8 @@ const describe = (group: string) => JSON.parse(duolog(`group describe ${group} -
 test('offsets are reset after a dry run', async ({ page }) => {
   await open(page, 'groups/accounting')
   await button(page, 'Reset offsets').click()
-  await field(page, 'Move to').selectOption('shift')
-  await fill(page, { Distance: '-30', Topic: 'invoices', Partitions: '0' })
+  await field(page, 'Reset to').selectOption('shift')
+  await fill(page, { 'Shift by': '-30', Topic: 'invoices', Partitions: '0' })
   await inspectBothWidths(page, 'dialogs/reset')
   expect(shell(await shownCommand(page))).toContain('70')
   await button(page, 'Dry run').click()

@@ -1,14 +1,14 @@
 import { AxeBuilder } from '@axe-core/playwright'
 import { expect, type Page } from '@playwright/test'
 
-/** layoutProblems runs in the browser. It finds text and controls that stick out of their box, are cut off, or lie over each other. */
+/** layoutProblems runs in the browser. It finds text and controls that overflow, are clipped, or overlap. */
 export function layoutProblems() {
   const tolerance = 2
   const root = document.querySelector('dialog') ?? document.documentElement
-  const problems = root.scrollWidth > root.clientWidth ? ['the page scrolls sideways'] : []
+  const problems = root.scrollWidth > root.clientWidth ? ['the page scrolls horizontally'] : []
   const pieces: { node: Node; name: string; rect: DOMRect }[] = []
 
-  // These scroll or end in an ellipsis on purpose, so they count as one box.
+  // These elements scroll or truncate by design, so each counts as one box.
   const boxes = 'input, select, textarea, button, svg, pre, .copyable code, .preview code'
   function collect(node: Node) {
     const name = node.textContent?.trim().slice(0, 40)
@@ -28,13 +28,13 @@ export function layoutProblems() {
     const clips = node.matches('button') || (!node.matches(boxes) && getComputedStyle(node).overflow !== 'visible')
     if (clips && node.scrollWidth > node.clientWidth + tolerance) problems.push(`"${name}" is cut off`)
   }
-  scrollTo(0, 0) // else sticky headings lie over rows
+  scrollTo(0, 0) // otherwise sticky headings overlap rows
   collect(root)
 
   for (const [i, { node, name, rect }] of pieces.entries()) {
     for (const selector of ['td, th', '.card, .stat, .sidebar, dialog, body']) {
       const box = node.parentElement?.closest(selector)?.getBoundingClientRect()
-      if (box && (rect.left < box.left - tolerance || rect.right > box.right + tolerance)) problems.push(`"${name}" sticks out`)
+      if (box && (rect.left < box.left - tolerance || rect.right > box.right + tolerance)) problems.push(`"${name}" overflows`)
     }
     for (const other of pieces.slice(0, i)) {
       const width = Math.min(rect.right, other.rect.right) - Math.max(rect.left, other.rect.left)
@@ -45,7 +45,7 @@ export function layoutProblems() {
   return problems.slice(0, 10)
 }
 
-/** inspect keeps a screenshot and checks the layout, and with axe also accessibility. */
+/** inspect saves a screenshot and checks the layout and, if axe is set, accessibility. */
 export async function inspect(page: Page, name: string, { axe = true } = {}) {
   await page.evaluate(() => new Promise((painted) => requestAnimationFrame(() => requestAnimationFrame(painted))))
   expect.soft(await page.evaluate(layoutProblems), `layout of ${name}`).toEqual([])
@@ -56,7 +56,7 @@ export async function inspect(page: Page, name: string, { axe = true } = {}) {
   })
   if (!axe) return
 
-  // axe reads the page in several steps, so the page must not refresh meanwhile. A hidden tab asks for nothing.
+  // axe reads the page in several steps, so the page must not refresh meanwhile. A hidden tab does not poll.
   await page.evaluate(() => void Object.defineProperty(document, 'hidden', { value: true, configurable: true }))
   const { violations } = await new AxeBuilder({ page })
     .setLegacyMode()

@@ -1,4 +1,4 @@
-// The clusters that test/lab/browser has started, and what all tests do with them.
+// The clusters started by test/lab/browser, and shared test helpers.
 import { execFileSync } from 'node:child_process'
 import { test as base, expect, type Locator, type Page } from '@playwright/test'
 
@@ -19,18 +19,18 @@ export const [empty] = lab.clusters.empty
 export const [secured] = lab.clusters.secured
 export const { three } = lab.clusters
 
-/** The shop stores this as a key, a header, a body and the name of a group. */
+/** The demo data uses this string as a key, a header, a body and a group name. */
 export const markup = `<b id="stored">it's</b> $(echo x) a/../b?c=%2F#d`
 
-/** shell runs a command line as if somebody had pasted it. */
+/** shell runs a command line as if a user had pasted it. */
 export function shell(command: string) {
   return execFileSync('bash', ['-c', `duolog() { "$0" "$@"; }; ${command}`, lab.binary], { encoding: 'utf8', stdio: 'pipe' })
 }
 
-/** Tests check a change with the command line, not with the page that made it. */
+/** Tests verify a change with the CLI, independently of the page that made it. */
 export const duolog = (args: string, node = single) => shell(`duolog ${args} --bootstrap ${node.kafka}`)
 
-/** Every test fails on a script error, on a breach of the Content Security Policy, and on a request to another host. */
+/** Every test fails on a script error, a Content Security Policy violation, or a request to another host. */
 export const test = base.extend({
   page: async ({ page }, use) => {
     const problems: string[] = []
@@ -44,7 +44,7 @@ export const test = base.extend({
 
 export const loaded = (page: Page) => expect(page.locator('[aria-busy=true]')).toHaveCount(0)
 
-/** open always loads the page anew, so that nothing of the page before can satisfy an assertion. */
+/** open always reloads the page, so that content from the previous page cannot satisfy an assertion. */
 export async function open(page: Page, route: string, node = single) {
   await page.goto(`${node.url}?visit=${++visits}#/${route}`)
   await loaded(page)
@@ -61,7 +61,7 @@ export async function fill(scope: Page | Locator, values: Record<string, string>
   for (const [label, value] of Object.entries(values)) await field(scope, label).fill(value)
 }
 
-/** submit carries out the change in the open dialog. It also checks that the binary knows the verb and the flags of the command shown. */
+/** submit submits the open dialog. It also checks that the binary accepts the subcommand and flags of the displayed command. */
 export async function submit(page: Page, values: Record<string, string> = {}) {
   await fill(dialog(page), values)
   const command = await shownCommand(page)

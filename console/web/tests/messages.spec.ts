@@ -14,7 +14,7 @@ async function search(page: Page, show: string, values: Record<string, string> =
   await button(page, 'Search').click()
 }
 
-test('messages are paged and found', async ({ page }) => {
+test('messages are paginated and searched', async ({ page }) => {
   await open(page, 'topics/invoices')
   await expect(offsets(page).first()).toHaveText('119')
   await button(page, 'Older').click()
@@ -32,7 +32,7 @@ test('messages are paged and found', async ({ page }) => {
   const hourInShanghai = (hoursLater: number) =>
     new Date(Date.parse(stored('invoices', 0).stored) + (8 + hoursLater) * 3_600_000).toISOString().slice(0, 16)
   await search(page, 'From time', { 'Local time': hourInShanghai(1) })
-  await expect(page.getByText('Nothing matches')).toBeVisible()
+  await expect(page.getByText('No results match')).toBeVisible()
   await search(page, 'From time', { 'Local time': hourInShanghai(-1) })
   await expect(offsets(page).first()).toHaveText('0')
 
@@ -42,7 +42,7 @@ test('messages are paged and found', async ({ page }) => {
   await expect(page.getByRole('alert')).toBeVisible()
 })
 
-test('the live tail shows what is produced, resent and edited', async ({ page }) => {
+test('the live tail shows produced, resent and edited messages', async ({ page }) => {
   duolog('topic create notes --partitions 1')
   await open(page, 'topics/notes')
   await button(page, 'Live tail').click()
@@ -84,7 +84,7 @@ test('the copied command stores exactly what was typed', async ({ page, context 
   }
 })
 
-test('bodies are decoded exactly, as text, and with a bound', async ({ page }) => {
+test('bodies are decoded exactly, rendered as text, and truncated', async ({ page }) => {
   for (const [offset, text] of [markup, '"id": 9007199254740993', 'ff 00 68 69', 'Only the first 64 KiB', '0 B'].entries()) {
     await open(page, `topics/unusual/messages/0/${offset}`)
     await expect(page.locator('.field:has(pre)')).toContainText(text)
@@ -92,7 +92,7 @@ test('bodies are decoded exactly, as text, and with a bound', async ({ page }) =
   }
 })
 
-test('exports have whole bodies and no formulas', async ({ page }) => {
+test('exports contain full bodies and escape formulas', async ({ page }) => {
   async function download(name: string) {
     const [file] = await Promise.all([page.waitForEvent('download'), dialog(page).getByText(name, { exact: true }).click()])
     return readFileSync(await file.path())

@@ -7,14 +7,14 @@ async function logIn(page: Page, User: string, Password: string) {
   await button(page, 'Log in').click()
 }
 
-test('a user sees and does only what the rules allow', async ({ page, context }) => {
+test('ACLs restrict the pages and actions of a user', async ({ page, context }) => {
   duolog('user add admin --password-file - <<< admin-password', secured)
   duolog('topic create public', secured)
   duolog('topic create salaries', secured)
 
   await open(page, 'security', secured)
   await logIn(page, 'admin', 'mistyped')
-  await expect(page.getByRole('alert')).toContainText('The login failed.')
+  await expect(page.getByRole('alert')).toContainText('Authentication failed.')
   await inspectBothWidths(page, 'secured/login')
   await logIn(page, 'admin', 'admin-password')
 
@@ -49,9 +49,9 @@ test('a user sees and does only what the rules allow', async ({ page, context })
   await button(page, 'Produce').click()
   await fill(dialog(page), { Body: 'hello' })
   await button(page, 'Send').click()
-  await expect(dialog(page).getByRole('alert')).toContainText('You lack the permission')
+  await expect(dialog(page).getByRole('alert')).toContainText('Authorization denied.')
 
-  await context.clearCookies() // as when the session expires
+  await context.clearCookies() // simulates session expiry
   await logIn(page, 'admin', 'admin-password')
   await page.getByRole('link', { name: 'Security' }).click()
   await button(rows(page, 'alice'), 'Delete').click()
@@ -71,7 +71,7 @@ test('a client gets a quota and is disconnected', async ({ page }) => {
   await submit(page)
   expect(duolog('quota list')).not.toContain('analytics-1')
 
-  // RocketMQ's client keeps its connection to a broker open, while Kafka's closes idle ones by itself.
+  // The RocketMQ client keeps its broker connection open, while the Kafka client closes idle connections.
   await open(page, 'clients?search=shipping')
   const address = page.getByText(await rows(page).first().locator('code').innerText(), { exact: true })
   await button(rows(page).filter({ has: address }), 'Disconnect').click()

@@ -2,7 +2,7 @@ import { expect } from '@playwright/test'
 import { inspect, phone } from './inspect'
 import { button, dialog, field, loaded, open, test } from './lab'
 
-test('the keyboard alone reaches a topic and its dialog', async ({ page }) => {
+test('keyboard navigation opens a topic and its dialog', async ({ page }) => {
   await open(page, '')
   await page.keyboard.press('Control+k')
   await page.keyboard.type('invoi')
@@ -17,7 +17,7 @@ test('the keyboard alone reaches a topic and its dialog', async ({ page }) => {
   await expect(button(page, 'Produce')).toBeFocused()
 })
 
-test('the menu of a phone changes page, theme and language, which survive a reload', async ({ page }) => {
+test('the phone menu changes page, theme and language, which persist across a reload', async ({ page }) => {
   await page.setViewportSize(phone)
   await open(page, 'nowhere')
   await expect(page.locator('h1')).toHaveText('Unknown page')

@@ -28,7 +28,7 @@ test('a topic is created, changed, cloned, purged and deleted', async ({ page })
   duolog('produce parcels first second --partition 0')
   await open(page, 'topics/parcels/partitions')
   await button(page, 'Add partitions').click()
-  await submit(page, { 'Partitions in total': '3' })
+  await submit(page, { 'Total partitions': '3' })
   await expect(rows(page)).toHaveCount(3)
   await button(rows(page).first(), 'Purge').click()
   await submit(page, { 'Delete messages below this offset': '1', 'Type parcels to confirm': 'parcels' })
@@ -44,7 +44,7 @@ test('a topic is created, changed, cloned, purged and deleted', async ({ page })
   expect(duolog('topic list')).not.toContain('parcels')
 })
 
-test('filter, order and page of a list survive a reload', async ({ page, request }) => {
+test('the filter, sort order and page of a list persist across a reload', async ({ page, request }) => {
   await open(page, 'topics')
   for (let i = 10; i < 62; i++)
     await expect(await request.post(new URL('api/v1/topics', page.url()).href, { data: { name: `zone-${i}` } })).toBeOK()

@@ -3,7 +3,7 @@ import { expect, type Page } from '@playwright/test'
 import { desktop, inspect, inspectBothWidths, layoutProblems, phone } from './inspect'
 import { button, duolog, empty, loaded, markup, open, rows, single, submit, test, three, type Node } from './lab'
 
-/** Each page has a name, a route, and a text that shows that the shop's data has arrived. */
+/** Each page has a name, a route, and a text that appears once the demo data has loaded. */
 const pages: [string, string, string][] = [
   ['overview', '', 'warehouse-export'],
   ['topics', 'topics', 'reminders'],
@@ -50,7 +50,7 @@ for (const [locale, colorScheme, axeAt] of [
       await expect(page.locator('h1')).toHaveText(locale === 'en' ? 'Settings' : '配置')
     })
 
-    test('empty pages tell a command to try', async ({ page }) => {
+    test('empty pages suggest a command', async ({ page }) => {
       await page.setViewportSize(axeAt)
       for (const route of [
         'overview',
@@ -89,7 +89,7 @@ test('three nodes, one of which is killed', async ({ page, context }) => {
 
   process.kill(victim.pid, 'SIGKILL')
   await expect(page.locator('main')).toContainText('Node 3 is down.')
-  await expect(orphan.getByRole('alert')).toContainText('The node does not answer.')
+  await expect(orphan.getByRole('alert')).toContainText('The node is not responding.')
   await expect(rows(orphan, 'orders')).toBeVisible()
   await inspect(orphan, 'three/console-of-the-killed-node')
   await orphan.close()
@@ -103,14 +103,14 @@ test('three nodes, one of which is killed', async ({ page, context }) => {
   }
 })
 
-test('the layout check finds what it is for', async ({ page }) => {
+test('the layout check detects clipping, overflow and overlap', async ({ page }) => {
   await page.setContent(`<p style="width: 20px; overflow: hidden">truncated</p>
     <p class="card" style="width: 20px">protruding</p>
     <div>below</div><div style="margin-top: -1em; width: 200vw">above</div>`)
   expect(await page.evaluate(layoutProblems)).toEqual([
-    'the page scrolls sideways',
+    'the page scrolls horizontally',
     '"truncated" is cut off',
-    '"protruding" sticks out',
+    '"protruding" overflows',
     '"above" overlaps "below"',
   ])
 })

@@ -5,7 +5,7 @@ import type { components, paths } from './schema'
 
 export type Schema = components['schemas']
 
-/** Longer than the longest poll that the console asks for. */
+/** Must exceed the console's longest long poll. */
 const requestTimeoutMs = 60_000
 
 export const apiUrl = new URL('api/v1', location.origin + location.pathname).href
@@ -15,7 +15,7 @@ export const api = createClient<paths>({
   fetch: (request) => fetch(request, { signal: AbortSignal.any([request.signal, AbortSignal.timeout(requestTimeoutMs)]) }),
 })
 
-/** The session is undefined until the node has first answered. */
+/** The session is undefined until the node's first response. */
 export const session = new Store<Schema['Session'] | undefined>(undefined)
 
 export class ApiError extends Error {
@@ -29,13 +29,13 @@ export class ApiError extends Error {
 
 export const isTemporary = (error: Error) => error instanceof ApiError && (error.code === 'unreachable' || error.code === 'unavailable')
 
-/** call returns the answer of a request, or throws an ApiError. */
+/** call returns the response body of a request, or throws an ApiError. */
 export async function call<T>(request: Promise<{ data?: T; error?: Schema['Error']; response: Response }>): Promise<T> {
   const { data, error, response } = await request.catch(() => {
-    throw new ApiError('unreachable', t('Check that the node runs, or open the console of another node.'))
+    throw new ApiError('unreachable', t('Check that the node is running, or open the console of another node.'))
   })
   if (response.ok) return data as T
   if (error?.code === 'login_required' && session.value) session.set({ ...session.value, loggedIn: false, loginRequired: true })
-  // A proxy in front of the node may answer with a page of its own.
+  // A reverse proxy may respond with its own error page.
   throw new ApiError(error?.code ?? 'unavailable', error?.message ?? `HTTP ${response.status}`)
 }

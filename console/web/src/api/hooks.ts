@@ -5,21 +5,21 @@ import { isTemporary } from './client'
 export const refreshMs = 5000
 
 export interface Query<T> {
-  /** The last answer. It stays while the next one is awaited, and if that fails. */
+  /** The last response. It is kept while a refresh is pending and if the refresh fails. */
   data?: T
   error?: Error
-  /** The inputs have changed, and their answer has not come yet. */
+  /** True if the inputs have changed and the new response is pending. */
   loading: boolean
 }
 
 const revision = new Store(0)
 
-/** refresh makes every query on the page ask again. */
+/** refresh reloads every query on the page. */
 export const refresh = () => revision.set(revision.value + 1)
 
 /**
  * useQuery loads whenever its inputs change, and then every few seconds while the tab is visible.
- * Without poll it asks again only after a temporary failure.
+ * Without poll, it retries only after a temporary failure.
  */
 export function useQuery<T>(load: (signal: AbortSignal) => Promise<T>, inputs: unknown[] = [], { poll = true } = {}): Query<T> {
   const key = JSON.stringify([inputs, useStore(revision)])
@@ -28,8 +28,8 @@ export function useQuery<T>(load: (signal: AbortSignal) => Promise<T>, inputs: u
   useLayoutEffect(() => {
     const abort = new AbortController()
     let timer: number | undefined
-    const schedule = () => (timer = window.setTimeout(() => void (document.hidden ? schedule() : ask()), refreshMs))
-    async function ask() {
+    const schedule = () => (timer = window.setTimeout(() => void (document.hidden ? schedule() : run()), refreshMs))
+    async function run() {
       const outcome = await load(abort.signal).then(
         (data) => ({ data }),
         (error: Error) => ({ error }),
@@ -38,7 +38,7 @@ export function useQuery<T>(load: (signal: AbortSignal) => Promise<T>, inputs: u
       setState((old) => ({ key, data: old.key === key ? old.data : undefined, ...outcome }))
       if (poll || ('error' in outcome && isTemporary(outcome.error))) schedule()
     }
-    void ask()
+    void run()
     return () => {
       abort.abort()
       clearTimeout(timer)
@@ -48,7 +48,7 @@ export function useQuery<T>(load: (signal: AbortSignal) => Promise<T>, inputs: u
   return { data: state.data, error: state.error, loading: state.key !== key }
 }
 
-/** useSubmit runs a form's action, one at a time, and keeps its error. */
+/** useSubmit runs a form's action, prevents concurrent submissions, and stores the error. */
 export function useSubmit(action: () => Promise<void>) {
   const [state, setState] = useState<{ busy: boolean; error?: Error }>({ busy: false })
   function onSubmit(event: Event) {

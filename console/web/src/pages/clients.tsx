@@ -21,8 +21,8 @@ export function ClientsPage() {
         rowKey={(client) => `${client.node}/${client.listener}/${client.address}`}
         empty={
           <Empty
-            title={t('No client is connected')}
-            hint={t('If a client cannot connect, run this on its machine.')}
+            title={t('No connected clients')}
+            hint={t('If a client cannot connect, run this command on the client host.')}
             command={cli('doctor')}
           />
         }
@@ -66,7 +66,7 @@ function ClientActions({ node, address, clientId, principal, protocol }: Schema[
       <ActionButton
         label={t('Disconnect')}
         title={t('Disconnect {address}', { address })}
-        hint={t('The connection is closed. Most clients connect again by themselves.')}
+        hint={t('The connection will be closed. Most clients reconnect automatically.')}
         danger
         command={curl('DELETE', url(['clients'], { node: String(node), address }))}
         run={() => call(api.DELETE('/clients', { params: { query: { node, address } } }))}

@@ -22,7 +22,7 @@ export function ClusterPage() {
         {(cluster) => (
           <>
             {new Set(cluster.nodes.map((node) => node.version).filter(Boolean)).size > 1 && (
-              <Notice tone="warn">{t('The nodes run different versions. New features start when the last one is upgraded.')}</Notice>
+              <Notice tone="warn">{t('The nodes run different versions. New features are enabled after all nodes are upgraded.')}</Notice>
             )}
             {cluster.placement && <PlacementNotices {...cluster.placement} />}
             <div class="stats">
@@ -166,7 +166,7 @@ function NodeActions({ id, up, drained }: Node) {
         <ActionButton
           label={t('Cancel drain')}
           title={title}
-          hint={t('Replicas that are still moving stay on this node.')}
+          hint={t('Replicas that have not finished moving will stay on this node.')}
           command={cli('node drain', [id], { cancel: true })}
           run={() => call(api.DELETE('/nodes/{node}/drain', { params }))}
         />
@@ -174,7 +174,7 @@ function NodeActions({ id, up, drained }: Node) {
         <ActionButton
           label={t('Drain')}
           title={title}
-          hint={t('The replicas and the vote of this node move to other nodes. Clients keep working meanwhile.')}
+          hint={t('The replicas and the voter role of this node will move to other nodes. Clients keep working during the drain.')}
           command={cli('node drain', [id], { wait: 0 })}
           run={() => call(api.POST('/nodes/{node}/drain', { params }))}
         />
@@ -183,7 +183,7 @@ function NodeActions({ id, up, drained }: Node) {
         <ActionButton
           label={t('Remove')}
           title={title}
-          hint={t('The cluster forgets this node. Do this only if it has stopped for good.')}
+          hint={t('The node will be removed from the cluster. Remove a node only after it is permanently stopped.')}
           danger
           confirm={String(id)}
           command={cli('node remove', [id])}
@@ -195,7 +195,7 @@ function NodeActions({ id, up, drained }: Node) {
 }
 
 function Shards({ shards, placement }: Cluster) {
-  const placed = (name: string) => placement?.shards.find((shard) => shard.name === name)
+  const shardPlacement = (name: string) => placement?.shards.find((shard) => shard.name === name)
   return (
     <Card title={t('Shards')}>
       <Table<Schema['Shard']>
@@ -208,8 +208,8 @@ function Shards({ shards, placement }: Cluster) {
             cell: ({ name }) => (
               <div class="row">
                 {name}
-                {placed(name)?.rackViolation && <Badge tone="warn">{t('Rack violation')}</Badge>}
-                {placed(name)?.pinned && <Badge>{t('Pinned')}</Badge>}
+                {shardPlacement(name)?.rackViolation && <Badge tone="warn">{t('Rack violation')}</Badge>}
+                {shardPlacement(name)?.pinned && <Badge>{t('Pinned')}</Badge>}
               </div>
             ),
           },
@@ -240,22 +240,22 @@ function Quorum({ leader, epoch, voters, observers }: Schema['Quorum']) {
                 <Badge>{voters.includes(member) ? t('Voter') : t('Observer')}</Badge>
               ),
           },
-          { label: t('Entries behind'), kind: 'number', cell: (member) => known(member.lag) },
+          { label: t('Lag (entries)'), kind: 'number', cell: (member) => known(member.lag) },
         ]}
-        actions={(member) => members.length > 1 && <VoterAction id={member.id} votes={voters.includes(member)} />}
+        actions={(member) => members.length > 1 && <VoterAction id={member.id} isVoter={voters.includes(member)} />}
       />
     </Card>
   )
 }
 
-function VoterAction({ id, votes }: { id: number; votes: boolean }) {
+function VoterAction({ id, isVoter }: { id: number; isVoter: boolean }) {
   const params = { path: { node: id } }
   const title = t('Node {id}', { id })
-  return votes ? (
+  return isVoter ? (
     <ActionButton
       label={t('Remove voter')}
       title={title}
-      hint={t('The node only follows the quorum. Fewer voters tolerate fewer failures.')}
+      hint={t('The node will become an observer. A quorum with fewer voters tolerates fewer failures.')}
       danger
       command={cli('quorum remove', [id])}
       run={() => call(api.DELETE('/quorum/voters/{node}', { params }))}
@@ -264,7 +264,7 @@ function VoterAction({ id, votes }: { id: number; votes: boolean }) {
     <ActionButton
       label={t('Add voter')}
       title={title}
-      hint={t('The node votes in the metadata quorum.')}
+      hint={t('The node will become a voter in the metadata quorum.')}
       command={cli('quorum add', [id])}
       run={() => call(api.PUT('/quorum/voters/{node}', { params }))}
     />

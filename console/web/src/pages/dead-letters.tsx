@@ -19,7 +19,11 @@ import { MessageBrowser, messageColumns } from './messages/browser'
 type Message = Schema['Message']
 
 const NoDeadLetters = () => (
-  <Empty title={t('No dead letters')} hint={t('A message ends up here when a group has used up its retries.')} command={cli('dlq list')} />
+  <Empty
+    title={t('No dead letters')}
+    hint={t('A message moves to the dead-letter queue when its group reaches the retry limit.')}
+    command={cli('dlq list')}
+  />
 )
 
 export function DeadLetterGroupsPage() {
@@ -55,14 +59,14 @@ export function DeadLettersPage({ group }: { group: string }) {
   const topic = query.data?.items.find((row) => row.group === group && row.messages > 0)?.topic
 
   function checkbox({ broker, partition, offset }: Message) {
-    const place = `${broker}/${partition}@${offset}`
-    const checked = selected.includes(place)
+    const location = `${broker}/${partition}@${offset}`
+    const checked = selected.includes(location)
     return (
       <input
         type="checkbox"
-        aria-label={place}
+        aria-label={location}
         checked={checked}
-        onChange={() => setSelected(checked ? selected.filter((other) => other !== place) : [...selected, place])}
+        onChange={() => setSelected(checked ? selected.filter((other) => other !== location) : [...selected, location])}
       />
     )
   }
@@ -81,7 +85,7 @@ export function DeadLettersPage({ group }: { group: string }) {
     <>
       {selected.length > 0 && (
         <DialogButton label={t('Redrive selected ({n})', { n: selected.length })} kind="primary">
-          <Redrive group={group} places={selected} done={() => setSelected([])} />
+          <Redrive group={group} locations={selected} done={() => setSelected([])} />
         </DialogButton>
       )}
       <QueueActions group={group} />
@@ -118,7 +122,7 @@ function QueueActions({ group }: { group: string }) {
       <ActionButton
         label={t('Purge')}
         title={t('Purge {name}', { name: group })}
-        hint={t('All dead letters of the group are deleted for good.')}
+        hint={t('All dead letters of the group will be permanently deleted.')}
         danger
         confirm={group}
         command={cli('dlq purge', [group])}
@@ -128,27 +132,27 @@ function QueueActions({ group }: { group: string }) {
   )
 }
 
-function Redrive({ group, places, done }: { group: string; places?: string[]; done?: () => void }) {
+function Redrive({ group, locations, done }: { group: string; locations?: string[]; done?: () => void }) {
   const [to, setTo] = useState('')
   return (
     <Action
       title={t('Redrive dead letters of {group}', { group })}
       label={t('Redrive')}
-      command={cli('dlq resend', [group, ...(places ?? [])], { to })}
-      run={() => call(api.POST('/dlq/resend', { params: { query: { group } }, body: { places, to: to || undefined } }))}
+      command={cli('dlq resend', [group, ...(locations ?? [])], { to })}
+      run={() => call(api.POST('/dlq/resend', { params: { query: { group } }, body: { places: locations, to: to || undefined } }))}
       done={({ resent }) => {
-        toast(t('Messages sent again: {n}.', { n: number(resent) }))
+        toast(t('Messages resent: {n}.', { n: number(resent) }))
         done?.()
       }}
     >
       <p>
-        {places
-          ? t('The selected messages are sent again. They also stay in the dead-letter queue.')
-          : t('All messages are sent again, and then deleted from the dead-letter queue.')}
+        {locations
+          ? t('The selected messages will be resent. They also remain in the dead-letter queue.')
+          : t('All messages will be resent and then deleted from the dead-letter queue.')}
       </p>
       <Input
         label={t('Topic')}
-        hint={t('Leave it empty to deliver to this group alone. In a topic, every group gets them.')}
+        hint={t('Leave empty to deliver to this group only. With a topic, all of its groups receive the messages.')}
         value={to}
         onChange={setTo}
       />

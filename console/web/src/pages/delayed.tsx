@@ -9,7 +9,7 @@ import { Chart } from '../ui/charts'
 import { Input, Segments, useSearchForm } from '../ui/form'
 import { Card, Page } from '../ui/layout'
 import { NoMatch } from '../ui/list'
-import { Empty, Loaded, Notice, SilentNodes } from '../ui/status'
+import { Empty, Loaded, Notice, UnresponsiveNodes } from '../ui/status'
 import { Table } from '../ui/table'
 import { Time, TopicLink, TraceLink } from '../ui/values'
 
@@ -28,7 +28,7 @@ export function DelayedPage() {
   )
 }
 
-/** Unless a period was chosen, the chart takes the shortest that holds the listed messages. */
+/** By default, the chart uses the shortest period that covers the listed messages. */
 function DueChart({ topic, lastDue = 0 }: { topic?: string; lastDue?: number }) {
   const fitting = spans.find((span) => Date.now() + span > lastDue) ?? Math.max(...spans)
   const query = { topic, spanMs: spans.find((span) => String(span) === param('span')) ?? fitting }
@@ -36,17 +36,17 @@ function DueChart({ topic, lastDue = 0 }: { topic?: string; lastDue?: number }) 
   const options = Object.fromEntries(spans.map((span) => [span, duration(span)]))
   return (
     <Card
-      title={t('What is due when')}
+      title={t('Messages by due time')}
       actions={<Segments label={t('Period')} options={options} value={String(query.spanMs)} onChange={(span) => setParams({ span })} />}
     >
       <Loaded query={due}>
         {({ from, stepMs, counts, partial, silent }) => (
           <>
-            <SilentNodes nodes={silent} />
-            {partial && <Notice tone="warn">{t('Counting stopped at its cost limit. More messages are due than the chart shows.')}</Notice>}
+            <UnresponsiveNodes nodes={silent} />
+            {partial && <Notice tone="warn">{t('The count reached the scan limit. More messages are due than the chart shows.')}</Notice>}
             <Chart
               kind="bars"
-              label={t('What is due when')}
+              label={t('Messages by due time')}
               series={[{ name: t('Due in this period'), tone: 'accent', values: counts }]}
               format={number}
               summary={sum}
@@ -64,7 +64,7 @@ function Pending({ topic, list }: { topic?: string; list: Query<{ pending: numbe
   const empty = (
     <Empty
       title={t('No delayed messages')}
-      hint={t('Clients of both protocols can send them.')}
+      hint={t('Both Kafka and RocketMQ clients can send delayed messages.')}
       command={cli('produce', [topic ?? 'reminders', 'call Ann'], { delay: '10m' })}
     />
   )
@@ -81,7 +81,7 @@ function Pending({ topic, list }: { topic?: string; list: Query<{ pending: numbe
             {pending > 0 && (
               <div class="toolbar">
                 <small>
-                  {t('Waiting in all topics: {pending}. The list shows up to {limit} that are due next.', {
+                  {t('Pending in all topics: {pending}. The list shows up to {limit} messages, earliest due time first.', {
                     pending: number(pending),
                     limit: maxListed,
                   })}
@@ -117,14 +117,14 @@ function DelayedActions({ handle }: Schema['Delayed']) {
       <ActionButton
         label={t('Deliver now')}
         title={t('Deliver now')}
-        hint={t('Consumers get the message now, and not again at its due time.')}
+        hint={t('The message will be delivered immediately instead of at its due time.')}
         command={cli('delay flush', [], { handle })}
         run={() => call(api.POST('/delayed/deliver', { body }))}
       />
       <ActionButton
         label={t('Recall')}
         title={t('Recall')}
-        hint={t('No consumer will ever get the message.')}
+        hint={t('The message will never be delivered.')}
         danger
         command={cli('delay recall', [handle])}
         run={() => call(api.POST('/delayed/recall', { body }))}
@@ -138,7 +138,7 @@ function DeliverAll({ topic }: { topic: string }) {
     <ActionButton
       label={t('Deliver all now')}
       title={t('Deliver all now')}
-      hint={t('Consumers get all delayed messages of {topic} now, whatever their keys.', { topic })}
+      hint={t('All delayed messages of {topic} will be delivered immediately, regardless of key.', { topic })}
       danger
       confirm={topic}
       command={cli('delay flush', [topic])}

@@ -27,7 +27,7 @@ export function OverviewPage() {
               <Card>
                 <Empty
                   title={t('No topics yet')}
-                  hint={t('The first message creates its topic.')}
+                  hint={t('A topic is created automatically when its first message is produced.')}
                   command={cli('produce', ['hello', 'world'])}
                 />
               </Card>
@@ -38,7 +38,7 @@ export function OverviewPage() {
               <Rates title={t('Messages read')} rates={overview.rates} direction="Out" />
             </div>
             <div class="columns">
-              <WorstLag {...overview} />
+              <LargestLag {...overview} />
               <Nodes {...overview} />
             </div>
           </>
@@ -125,13 +125,13 @@ function Rates({ title, rates, direction }: { title: string; rates: Schema['Rate
   )
 }
 
-function WorstLag({ worstLag }: Overview) {
+function LargestLag({ worstLag }: Overview) {
   return (
     <Card title={t('Largest lag')} actions={<a href={href(['groups'], { sort: 'lag', desc: 1 })}>{t('All groups')}</a>}>
       <Table
         rows={worstLag}
         rowKey={(row) => row.group}
-        empty={<Empty title={t('No group is behind')} />}
+        empty={<Empty title={t('No consumer lag')} />}
         columns={[
           { label: t('Group'), kind: 'name', cell: (row) => <GroupLink group={row.group} /> },
           { label: t('Type'), cell: (row) => <GroupType type={row.type} /> },

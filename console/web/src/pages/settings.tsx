@@ -13,7 +13,7 @@ export function SettingsPage() {
   const nodes = useQuery((signal) => call(api.GET('/cluster', { signal })), [], { poll: false }).data?.nodes ?? []
   const query = useQuery((signal) => call(api.GET('/settings', { params: { query: { node } }, signal })), [node])
 
-  // The command changes the node that it connects to, so it needs that node's address on the listener that we know.
+  // The command configures the node that it connects to, so it needs that node's address on the bootstrap listener.
   const listener = nodes.flatMap((each) => each.listeners).find(({ address }) => address === session.value?.bootstrap)
   const address = nodes.find(({ id }) => id === node)?.listeners.find(({ name }) => name === listener?.name)?.address
   const flags = { 'all-nodes': allNodes, bootstrap: node === session.value?.node ? undefined : (address ?? 'HOST:PORT') }

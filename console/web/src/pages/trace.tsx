@@ -10,7 +10,7 @@ import { Empty, Loaded, Notice } from '../ui/status'
 import { Badge, GroupLink, type Tone } from '../ui/values'
 import { Body } from './messages/body'
 import { Source } from './messages/message'
-import { messagePath } from './messages/place'
+import { messagePath } from './messages/location'
 
 const limit = 20
 
@@ -24,12 +24,12 @@ export function TracePage() {
         <button class="primary">{t('Search')}</button>
       </form>
       {param('key') ? (
-        <Stories />
+        <Traces />
       ) : (
         <Card>
           <Empty
-            title={t('Find out what became of a message')}
-            hint={t('See when it was stored, retried or given up, and which groups have read it.')}
+            title={t('Trace a message')}
+            hint={t('See when a message was stored, retried or dead-lettered, and which groups have consumed it.')}
             command={cli('trace', ['order-42'])}
           />
         </Card>
@@ -38,24 +38,24 @@ export function TracePage() {
   )
 }
 
-function Stories() {
+function Traces() {
   const query = { key: param('key'), topic: param('topic') || undefined, limit }
   const result = useQuery((signal) => call(api.GET('/trace', { params: { query }, signal })), [query], { poll: false })
   return (
     <Loaded query={result}>
-      {(stories) => (
+      {(traces) => (
         <>
-          {stories.length === 0 && (
+          {traces.length === 0 && (
             <Card>
               <Empty
                 title={t('No message has this key or ID')}
-                hint={t('The whole key must match. Retention may have deleted the message.')}
+                hint={t('The key must match exactly. Retention may have deleted the message.')}
               />
             </Card>
           )}
-          {stories.length === limit && <Notice tone="warn">{t('Only the latest {limit} messages are shown.', { limit })}</Notice>}
-          {stories.map((story, i) => (
-            <Story key={story.message?.offsetMsgId ?? i} {...story} />
+          {traces.length === limit && <Notice tone="warn">{t('Only the latest {limit} messages are shown.', { limit })}</Notice>}
+          {traces.map((trace, i) => (
+            <Trace key={trace.message?.offsetMsgId ?? i} {...trace} />
           ))}
         </>
       )}
@@ -63,7 +63,7 @@ function Stories() {
   )
 }
 
-function Story({ message, steps, groups = [] }: Schema['Story']) {
+function Trace({ message, steps, groups = [] }: Schema['Story']) {
   const links = message && (
     <>
       <Source {...message} />
@@ -71,7 +71,7 @@ function Story({ message, steps, groups = [] }: Schema['Story']) {
     </>
   )
   return (
-    <Card title={message ? t('Message in {topic}', { topic: message.topic }) : t('Known only from client traces')} actions={links}>
+    <Card title={message ? t('Message in {topic}', { topic: message.topic }) : t('Client traces only')} actions={links}>
       <div class="columns padded">
         <div class="stack">
           <ol class="timeline">
@@ -83,7 +83,7 @@ function Story({ message, steps, groups = [] }: Schema['Story']) {
           {groups.length > 0 && (
             <div>
               <h3>{t('Groups')}</h3>
-              <Details entries={groups.map((reader) => [reader.group, <ReaderState {...reader} />])} />
+              <Details entries={groups.map((reader) => [reader.group, <GroupProgress {...reader} />])} />
             </div>
           )}
         </div>
@@ -93,8 +93,8 @@ function Story({ message, steps, groups = [] }: Schema['Story']) {
   )
 }
 
-function Step({ what, time, group, place, client, tookMs, failed }: Schema['Step']) {
-  const kinds: Record<typeof what, [Tone, string]> = {
+function Step({ what: kind, time, group, place: location, client, tookMs, failed }: Schema['Step']) {
+  const kinds: Record<typeof kind, [Tone, string]> = {
     written: ['accent', t('Written')],
     sent: ['accent', t('Sent')],
     prepared: ['warn', t('Prepared as a half message')],
@@ -107,23 +107,23 @@ function Step({ what, time, group, place, client, tookMs, failed }: Schema['Step
     'dead letter': ['bad', t('Dead letter')],
     consumed: ['good', t('Consumed')],
   }
-  const [tone, label] = kinds[what]
+  const [tone, label] = kinds[kind]
   return (
     <li class={failed ? 'bad' : tone}>
       <div class="row">
         <strong>{label}</strong>
-        {group && (what === 'sent' || what === 'prepared' ? group : <GroupLink group={group} />)}
+        {group && (kind === 'sent' || kind === 'prepared' ? group : <GroupLink group={group} />)}
         {failed && <Badge tone="bad">{t('Failed')}</Badge>}
       </div>
-      <small>{[dateTime(time), place, client, tookMs && duration(tookMs)].filter(Boolean).join(' · ')}</small>
+      <small>{[dateTime(time), location, client, tookMs && duration(tookMs)].filter(Boolean).join(' · ')}</small>
     </li>
   )
 }
 
-function ReaderState({ state, behind = 0 }: Schema['Reader']) {
+function GroupProgress({ state, behind = 0 }: Schema['Reader']) {
   switch (state) {
     case 'past':
-      return <Badge tone="good">{t('Committed past it')}</Badge>
+      return <Badge tone="good">{t('Offset committed')}</Badge>
     case 'before':
       return <Badge>{t('Not reached ({n} behind)', { n: number(behind) })}</Badge>
     case 'retries':

@@ -19,7 +19,7 @@ export function TransactionsPage() {
         {({ kafka, halfMessages }) => (
           <>
             {Math.max(kafka.length, halfMessages.length) >= limit && (
-              <Notice tone="warn">{t('Only the first {limit} of each kind are listed.', { limit })}</Notice>
+              <Notice tone="warn">{t('Only the first {limit} of each type are listed.', { limit })}</Notice>
             )}
             <KafkaTransactions rows={kafka} />
             <HalfMessages rows={halfMessages} />
@@ -70,7 +70,7 @@ function KafkaTransactions({ rows }: { rows: Schema['Transaction'][] }) {
           <ActionButton
             label={t('Abort')}
             title={t('Abort {name}', { name: transactionalId })}
-            hint={t('The transaction is aborted and its producer is fenced.')}
+            hint={t('The transaction will be aborted and its producer fenced.')}
             danger
             command={cli('txn abort', [transactionalId])}
             run={() => call(api.POST('/transactions/abort', { body: { transactionalId } }))}
@@ -114,13 +114,13 @@ function HalfMessages({ rows }: { rows: Schema['HalfMessage'][] }) {
             <ActionButton
               label={t('Commit')}
               title={t('Commit')}
-              hint={t('Consumers get the message, whatever its producer decides later.')}
+              hint={t('The message will be delivered, even if its producer later rolls it back.')}
               {...resolve(position, 'commit')}
             />
             <ActionButton
               label={t('Roll back')}
               title={t('Roll back')}
-              hint={t('No consumer will ever get the message.')}
+              hint={t('The message will never be delivered.')}
               danger
               {...resolve(position, 'rollback')}
             />

@@ -14,7 +14,7 @@ import { Login } from './login'
 import { sections } from './sections'
 import { Brand, Preferences, Sidebar } from './sidebar'
 
-/** App renders everything again when the route, the language or the session changes, so pages read those without hooks. */
+/** App re-renders the whole tree when the route, language or session changes, so pages read those without hooks. */
 export function App() {
   useStore(language)
   useStore(route)
@@ -46,7 +46,7 @@ function Shell({ current }: { current: Schema['Session'] }) {
     scrollTo(0, 0)
     focusPage()
   }, [name, path[0]])
-  useLayoutEffect(() => closeDialog, []) // the next user must not find this one's dialog
+  useLayoutEffect(() => closeDialog, []) // do not show this user's dialog to the next user
 
   const section = sections().find((each) => each.name === name)
   return (
@@ -72,7 +72,7 @@ function Shell({ current }: { current: Schema['Session'] }) {
   )
 }
 
-/** A bug in one page leaves the others usable. */
+/** ErrorBoundary keeps the other pages usable when one page throws. */
 function ErrorBoundary({ children }: { children: ComponentChildren }) {
   const error = useErrorBoundary((cause) => reportError(cause))[0] as Error | undefined
   return error ? <Failure error={error} /> : <>{children}</>

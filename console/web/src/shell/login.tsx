@@ -4,14 +4,14 @@ import { t } from '../i18n'
 import { Checkbox, Input, useForm } from '../ui/form'
 import { Failure } from '../ui/status'
 
-/** The node answers a login with a cookie that scripts cannot read. The console keeps no secret. */
+/** On login, the node sets an HttpOnly cookie. The console stores no credentials. */
 export function Login() {
   const { form, bind } = useForm({ user: '', password: '', token: '', byToken: false })
   const body = form.byToken ? { token: form.token } : { user: form.user, password: form.password }
   const { busy, error, onSubmit } = useSubmit(async () => session.set(await call(api.POST('/session', { body }))))
   return (
     <form class="stack" onSubmit={onSubmit}>
-      <p class="muted">{t('Log in with the same user as a Kafka or RocketMQ client.')}</p>
+      <p class="muted">{t('Log in with your Kafka or RocketMQ client credentials.')}</p>
       {form.byToken ? (
         <Input label={t('Token')} type="password" required {...bind('token')} />
       ) : (
@@ -32,7 +32,7 @@ export function Login() {
 export function Logout({ user }: { user: string }) {
   const { error, onSubmit } = useSubmit(async () => {
     await call(api.DELETE('/session'))
-    location.reload() // forgets all that this user has loaded
+    location.reload() // discards the data that this user loaded
   })
   return (
     <form class="spread" onSubmit={onSubmit}>

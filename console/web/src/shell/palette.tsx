@@ -58,7 +58,7 @@ function Palette() {
   }
 
   function onKeyDown(event: KeyboardEvent) {
-    if (event.isComposing || options.length === 0) return // an input method for Chinese uses the same keys
+    if (event.isComposing || options.length === 0) return // Chinese input methods use the same keys
     const step = { ArrowDown: 1, ArrowUp: options.length - 1 }[event.key]
     if (step !== undefined) setState({ search, selected: (selected + step) % options.length })
     else if (event.key === 'Enter' && options[selected]) go(options[selected])
@@ -66,7 +66,7 @@ function Palette() {
     event.preventDefault()
   }
 
-  const prompt = t('A page, topic, group or message key')
+  const prompt = t('Page, topic, group or message key')
   return (
     <Dialog title={t('Go to…')}>
       <input

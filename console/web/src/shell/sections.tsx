@@ -16,14 +16,14 @@ import { TransactionsPage } from '../pages/transactions'
 import type { IconName } from '../ui/icon'
 
 interface Section {
-  /** The first segment of the path, and the icon. */
+  /** The first path segment, which is also the icon name. */
   name: IconName
   label: string
-  /** page gets the other segments. */
+  /** page receives the remaining path segments. */
   page: (path: string[]) => VNode
 }
 
-/** The one table of pages. Routes, the sidebar and the palette follow from it. */
+/** The table of pages. Routes, the sidebar and the palette are derived from it. */
 export const sections = (): Section[] => [
   { name: 'overview', label: t('Overview'), page: () => <OverviewPage /> },
   {

@@ -38,7 +38,7 @@ export function Preferences() {
   )
 }
 
-/** On a phone the sidebar is a bar at the top, with a menu that unfolds. */
+/** On a phone, the sidebar is a top bar with a collapsible menu. */
 export function Sidebar({ active, current }: { active: string; current: Schema['Session'] }) {
   const [open, setOpen] = useState(false)
   useLayoutEffect(() => setOpen(false), [route.value])

@@ -10,22 +10,22 @@ import { toast } from './toast'
 
 interface ActionProps<Result> {
   title: string
-  /** The text of the button that carries it out. */
+  /** The label of the submit button. */
   label: string
-  /** The command line that does the same. */
+  /** The equivalent command line. */
   command: string
   run: () => Promise<Result>
-  /** done follows a success, after the dialog has closed. The default is a short confirmation. */
+  /** done is called on success, after the dialog closes. The default shows a short confirmation. */
   done?: (result: Result) => void
-  /** back leads to the step before this one. */
+  /** back returns to the previous step. */
   back?: () => void
   danger?: boolean
-  /** A name that must be typed first, where data is lost for good. */
+  /** The name that the user must type to confirm an irreversible action. */
   confirm?: string
   children?: ComponentChildren
 }
 
-/** Every change goes through an Action, so every change shows its command line and its error. */
+/** Action is the dialog for every write operation. It shows the equivalent command and any error. */
 export function Action<Result>({
   title,
   label,
@@ -41,7 +41,7 @@ export function Action<Result>({
   const open = useRef(true)
   useLayoutEffect(() => () => void (open.current = false), [])
 
-  // Closing the dialog does not stop a request that is under way, so its outcome is still reported.
+  // Closing the dialog does not cancel an in-flight request, so its result is still reported.
   const { busy, error, onSubmit } = useSubmit(async () => {
     try {
       const result = await run()
@@ -60,7 +60,7 @@ export function Action<Result>({
         {children}
         {confirm && <Input label={t('Type {name} to confirm', { name: confirm })} value={typed} onChange={setTyped} />}
         <div class="field">
-          <small>{t('The same on the command line')}</small>
+          <small>{t('Equivalent command')}</small>
           <Copyable text={command} />
         </div>
         <Failure error={error} />
@@ -82,7 +82,7 @@ export function Action<Result>({
   )
 }
 
-/** ActionButton is for a change that needs no input. Its hint tells the consequence. */
+/** ActionButton opens an Action that needs no input. The hint describes the effect. */
 export function ActionButton<Result>({ hint, ...action }: ActionProps<Result> & { hint: string }) {
   return (
     <DialogButton label={action.label} kind={action.danger ? 'danger' : undefined}>

@@ -11,14 +11,14 @@ export interface Series {
 
 const compact = new Intl.NumberFormat('en', { notation: 'compact' })
 
-/** axisTop rounds up to a number whose half is round too. */
+/** axisTop rounds the maximum up so that the middle tick is also a round number. */
 function axisTop(values: number[]) {
   const max = Math.max(2, ...values)
   const magnitude = 10 ** Math.floor(Math.max(0, Math.log10(max / 3)))
   return Math.ceil(max / magnitude / 2) * 2 * magnitude
 }
 
-// Everything is drawn in a square of 100, which CSS stretches. Text stays outside it, and so keeps its size on a phone.
+// Shapes use a 100 × 100 viewBox that CSS stretches. Text is outside the SVG, so it keeps its size on a phone.
 const points = (values: number[], top: number) =>
   values.map((value, i) => `${(100 * i) / Math.max(1, values.length - 1)},${100 - (100 * value) / top}`).join(' ')
 
@@ -38,7 +38,7 @@ function Bars({ values, top }: { values: number[]; top: number }) {
   return (
     <>
       {values.map((value, i) => {
-        const height = value && Math.max(1.5, (100 * value) / top) // a single message stays visible beside a million
+        const height = value && Math.max(1.5, (100 * value) / top) // a minimum height keeps small counts visible
         return <rect key={i} x={(i + 0.1) * width} width={0.8 * width} y={100 - height} height={height} />
       })}
     </>
@@ -49,10 +49,10 @@ interface ChartProps {
   kind: 'area' | 'bars'
   label: string
   series: Series[]
-  /** One for each value of a series. */
+  /** One time label per series value. */
   times: string[]
   format: (value: number) => string
-  /** The figure in the legend while the pointer is not over the chart. */
+  /** The value shown in the legend while the pointer is outside the chart. */
   summary: (values: number[]) => number
 }
 
@@ -110,7 +110,7 @@ export function Sparkline({ values }: { values: number[] }) {
   )
 }
 
-/** Meter draws a share between 0 and 1 beside its figure. */
+/** Meter draws a bar for a ratio between 0 and 1 next to its value. */
 export function Meter({ share, children }: { share: number; children: ComponentChildren }) {
   return (
     <span class="meter">

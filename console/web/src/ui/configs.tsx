@@ -23,7 +23,7 @@ export interface ConfigChange {
 interface Target {
   command: (change: ConfigChange) => string
   apply: (change: ConfigChange) => Promise<unknown>
-  /** The source of the values that apply sets. Only those can be reset. */
+  /** The config source that apply writes to. Only values from this source can be reset. */
   source: string
 }
 
@@ -32,7 +32,7 @@ function sourceName(source: string) {
     default: t('Default'),
     topic: t('Topic'),
     group: t('Group'),
-    node: t('Node start'),
+    node: t('Static config'),
     'node, while it runs': t('This node'),
     'all nodes': t('All nodes'),
   }
@@ -97,7 +97,7 @@ function ConfigActions({ config, ...target }: Target & { config: Config }) {
         <ActionButton
           label={t('Reset')}
           title={config.name}
-          hint={t('The value that was set here is removed, and the inherited one applies again.')}
+          hint={t('The override will be removed, and the inherited value will apply.')}
           command={target.command(reset)}
           run={() => target.apply(reset)}
         />

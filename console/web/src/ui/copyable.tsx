@@ -5,12 +5,12 @@ import { IconButton } from './icon'
 /** A line must not break between the hyphens of a flag. */
 const flag = /(?<= )(--[a-z-]{2,20})/
 
-/** Copyable shows a command line, or other text that people take elsewhere. */
+/** Copyable shows a command line or other text with a copy button. */
 export function Copyable({ text }: { text: string }) {
   const code = useRef<HTMLElement>(null)
   const [copied, setCopied] = useState('')
   function copy() {
-    // navigator.clipboard does not exist on plain HTTP, which many clusters use.
+    // navigator.clipboard is unavailable over plain HTTP, which many clusters use.
     getSelection()?.selectAllChildren(code.current!)
     if (document.execCommand('copy')) setCopied(text)
   }

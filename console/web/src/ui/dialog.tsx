@@ -4,7 +4,7 @@ import { t } from '../i18n'
 import { Store, useStore } from '../store'
 import { IconButton } from './icon'
 
-// The one open dialog lives outside the page, so that a refresh of the page never changes what it is about.
+// The open dialog is rendered outside the page, so that a page refresh never changes the dialog's target.
 const current = new Store<VNode | null>(null)
 let opened = 0
 
@@ -20,7 +20,7 @@ export function Dialog({ title, kind, children }: { title: string; kind?: 'drawe
     const dialog = ref.current!
     dialog.showModal()
     dialog.querySelector<HTMLElement>('input, select, textarea')?.focus()
-    return () => dialog.close() // gives the focus back to the button that opened it
+    return () => dialog.close() // returns focus to the button that opened the dialog
   }, [])
   return (
     <dialog ref={ref} class={kind} aria-label={title} onCancel={closeDialog}>
@@ -33,7 +33,7 @@ export function Dialog({ title, kind, children }: { title: string; kind?: 'drawe
   )
 }
 
-/** DialogButton opens the dialog that is its child. */
+/** DialogButton opens its child as a dialog. */
 export function DialogButton({ label, kind, children }: { label: string; kind?: 'primary' | 'danger'; children: VNode }) {
   return (
     <button type="button" class={kind} aria-haspopup="dialog" onClick={() => openDialog(children)}>

@@ -22,7 +22,7 @@ export function useForm<Values extends object>(initial: Values) {
   return { form, bind, setForm }
 }
 
-/** useSearchForm is a form that follows the URL, and writes to it when it is submitted, together with the parameters of reset. */
+/** useSearchForm reads a form's values from the URL. On submit, it writes them and the reset parameters to the URL. */
 export function useSearchForm<Name extends string>(names: Name[], reset: Params = {}) {
   const applied = Object.fromEntries(names.map((name) => [name, param(name)])) as Record<Name, string>
   const { form, bind, setForm } = useForm(applied)
@@ -82,7 +82,7 @@ export function TextArea({ label, hint, value, onChange }: Control<string>) {
   )
 }
 
-/** Select takes its options as labels by value, or as values that are their own labels. */
+/** Select accepts options as a map from value to label, or as an array of values that are also the labels. */
 export function Select<T extends string>({
   label,
   hint,

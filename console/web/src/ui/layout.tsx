@@ -5,7 +5,7 @@ import { href } from '../router'
 
 interface PageProps {
   title: string
-  /** The link to the list that this page belongs to. */
+  /** The link to the parent list page. */
   parent?: Children
   actions?: Children
   children: Children
@@ -53,7 +53,7 @@ export function Tabs({ base, current, tabs }: { base: string[]; current: string;
   )
 }
 
-/** A Stat is one large figure. Several stand in an element of the class "stats". */
+/** A Stat displays one statistic. Stats are grouped in an element with the class "stats". */
 export function Stat({ label, to, children }: { label: string; to?: string; children: Children }) {
   const content = (
     <>
@@ -70,7 +70,7 @@ export function Stat({ label, to, children }: { label: string; to?: string; chil
   )
 }
 
-/** Details lists names and values, without those that are undefined. */
+/** Details lists names and values, and omits undefined values. */
 export function Details({ entries }: { entries: [string, Children][] }) {
   return (
     <dl class="details">

@@ -1,11 +1,11 @@
-// Lists that the node filters, sorts and pages. Their state is in the URL.
+// Lists with server-side filtering, sorting and pagination. Their state is in the URL.
 import type { ComponentChildren } from 'preact'
 import type { Query } from '../api/hooks'
 import { t } from '../i18n'
 import { param, setParams } from '../router'
 import { Checkbox } from './form'
 import { Card } from './layout'
-import { Empty, Loaded, SilentNodes } from './status'
+import { Empty, Loaded, UnresponsiveNodes } from './status'
 import { Pager, pageSize, Table, type TableProps } from './table'
 
 const offset = () => Math.max(0, parseInt(param('offset')) || 0)
@@ -37,7 +37,7 @@ export function CheckboxFilter({ name, label }: { name: string; label: string })
   return <Checkbox label={label} value={param(name) !== ''} onChange={(on) => setParams({ [name]: on ? 1 : '', offset: '' })} />
 }
 
-export const NoMatch = () => <Empty title={t('Nothing matches the filter')} />
+export const NoMatch = () => <Empty title={t('No results match the filter')} />
 
 interface ListProps<Row> extends TableProps<Row> {
   query: Query<{ items: Row[]; total: number; silent: number[] }>
@@ -54,7 +54,7 @@ export function List<Row>({ query, filters, empty, ...table }: ListProps<Row>) {
       <Loaded query={query}>
         {({ items, total, silent }) => (
           <>
-            <SilentNodes nodes={silent} />
+            <UnresponsiveNodes nodes={silent} />
             <Table rows={items} empty={param('search') || total > 0 ? <NoMatch /> : empty} {...table} />
             {total > 0 && <Pager offset={offset()} total={total} size={pageSize} onChange={(to) => setParams({ offset: to || '' })} />}
           </>

@@ -17,20 +17,20 @@ export function Notice({ tone, children }: { tone: 'good' | 'warn' | 'bad'; chil
 function headline(error: Error) {
   switch (error instanceof ApiError && error.code) {
     case 'unreachable':
-      return t('The node does not answer.')
+      return t('The node is not responding.')
     case 'unavailable':
-      return t('The cluster cannot answer right now.')
+      return t('The cluster is temporarily unavailable.')
     case 'login_failed':
-      return t('The login failed.')
+      return t('Authentication failed.')
     case 'forbidden':
-      return t('You lack the permission for this.')
+      return t('Authorization denied.')
     case 'api_closed':
     case 'unknown_host':
-      return t('The console is closed at this address.')
+      return t('The console is not enabled for this address.')
     case 'not_found':
       return t('Not found.')
     case 'invalid':
-      return t('The input is not valid.')
+      return t('Invalid input.')
     default:
       return t('The request failed.')
   }
@@ -42,14 +42,14 @@ export function Failure({ error }: { error?: Error }) {
       <Notice tone="bad">
         <strong>{headline(error)}</strong>
         <p>
-          {error instanceof ApiError && error.code === 'login_failed' ? t('Check the user and the password, or the token.') : error.message}
+          {error instanceof ApiError && error.code === 'login_failed' ? t('Check the username and password, or the token.') : error.message}
         </p>
       </Notice>
     )
   )
 }
 
-/** Loaded renders the answer of a query. When a refresh fails, the last answer stays below the error. */
+/** Loaded renders the result of a query. If a refresh fails, the last result remains below the error. */
 export function Loaded<T>({ query, children }: { query: Query<T>; children: (data: T) => ComponentChildren }) {
   return (
     <div class="loaded" aria-busy={query.loading}>
@@ -70,12 +70,12 @@ export function Empty({ title, hint, command }: { title: string; hint?: string; 
   )
 }
 
-export const NoSuchPage = () => <Empty title={t('There is no page at this address')} />
+export const NoSuchPage = () => <Empty title={t('Page not found')} />
 
-export function SilentNodes({ nodes }: { nodes: number[] }) {
+export function UnresponsiveNodes({ nodes }: { nodes: number[] }) {
   return (
     nodes.length > 0 && (
-      <Notice tone="warn">{t('Figures are incomplete. These nodes did not answer: {nodes}.', { nodes: nodes.join(', ') })}</Notice>
+      <Notice tone="warn">{t('Statistics are incomplete. These nodes did not respond: {nodes}.', { nodes: nodes.join(', ') })}</Notice>
     )
   )
 }

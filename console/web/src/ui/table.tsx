@@ -10,22 +10,22 @@ export const pageSize = 50
 export interface Column<Row> {
   label: string
   cell: (row: Row) => ComponentChildren
-  /** A name takes a whole line on a phone, and a preview takes the width that is left. */
+  /** A name column takes a full line on a phone, and a preview column takes the remaining width. */
   kind?: 'name' | 'number' | 'preview' | 'actions'
-  /** What the API calls the order by this column. */
+  /** The API's sort key for this column. */
   sort?: string
 }
 
 export interface TableProps<Row> {
   columns: Column<Row>[]
-  /** rowKey keeps a row's buttons with their row when a refresh moves it. */
+  /** rowKey identifies a row, so that its buttons follow it when a refresh reorders the rows. */
   rowKey: (row: Row) => string | number
   /** The buttons at the end of a row. */
   actions?: (row: Row) => ComponentChildren
   empty?: ComponentChildren
 }
 
-/** Table shows rows that are all in the browser, a page at a time. */
+/** Table displays rows with client-side pagination. */
 export function Table<Row>({
   rows,
   columns: values,
@@ -35,8 +35,8 @@ export function Table<Row>({
   size = pageSize,
 }: TableProps<Row> & { rows: Row[]; size?: number }) {
   const columns: Column<Row>[] = actions ? [...values, { label: t('Actions'), kind: 'actions', cell: actions }] : values
-  const [wanted, setOffset] = useState(0)
-  const offset = wanted < rows.length ? wanted : 0
+  const [requested, setOffset] = useState(0)
+  const offset = requested < rows.length ? requested : 0
   if (rows.length === 0) return <>{empty}</>
   return (
     <>
@@ -65,7 +65,7 @@ export function Table<Row>({
   )
 }
 
-/** A click anywhere in a row follows its main link, unless it hit a control or selected text. */
+/** A click on a row follows its main link, unless the click hit a control or text is selected. */
 function followRowLink(row: Element, target: Element) {
   if (!target.closest('a, button, input') && getSelection()?.isCollapsed) row.querySelector<HTMLElement>('.row-link')?.click()
 }

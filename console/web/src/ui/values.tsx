@@ -33,7 +33,7 @@ export const TopicLink = ({ topic }: { topic: string }) => <a href={href(['topic
 
 export const GroupLink = ({ group }: { group: string }) => <a href={href(['groups', group])}>{group}</a>
 
-/** TraceLink shows the key of a message that waits, and leads to its story. */
+/** TraceLink shows the key of a pending message and links to its trace. */
 export function TraceLink({ keys, uniqKey, topic }: { keys: string; uniqKey: string; topic: string }) {
   return keys || uniqKey ? <a href={href(['trace'], { key: uniqKey || keys, topic })}>{keys || uniqKey}</a> : none
 }

@@ -29,20 +29,20 @@ export function GroupPage({ group, tab = 'offsets' }: { group: string; tab?: str
   return (
     <Page title={group} parent={<a href={href(['groups'])}>{t('Groups')}</a>} actions={query.data && <GroupActions {...query.data} />}>
       <Loaded query={query}>
-        {(described) => (
+        {(details) => (
           <>
             <div class="stats">
               <Stat label={t('State')}>
-                <GroupState {...described} />
+                <GroupState {...details} />
               </Stat>
-              <Stat label={t('Members')}>{number(described.members.length)}</Stat>
+              <Stat label={t('Members')}>{number(details.members.length)}</Stat>
               <Stat label={t('Lag')}>
-                <LagTrend lag={sum(described.offsets.map((row) => Math.max(0, row.lag)))} answer={described} />
+                <LagTrend lag={sum(details.offsets.map((row) => Math.max(0, row.lag)))} response={details} />
               </Stat>
-              <Stat label={t('Time lag')}>{timeLag({ lagMs: described.offsets.reduce((most, row) => Math.max(most, row.lagMs), 0) })}</Stat>
+              <Stat label={t('Time lag')}>{timeLag({ lagMs: details.offsets.reduce((max, row) => Math.max(max, row.lagMs), 0) })}</Stat>
             </div>
             <Tabs base={['groups', group]} current={tab} tabs={{ offsets: t('Offsets'), members: t('Members'), settings: t('Settings') }} />
-            <Content {...described} />
+            <Content {...details} />
           </>
         )}
       </Loaded>
@@ -50,19 +50,19 @@ export function GroupPage({ group, tab = 'offsets' }: { group: string; tab?: str
   )
 }
 
-function GroupActions(described: Group) {
-  const { group, paused, kind } = described
+function GroupActions(details: Group) {
+  const { group, paused, kind } = details
   const params = { query: { group } }
   return (
     <>
       <DialogButton label={t('Reset offsets')} kind="primary">
-        <ResetOffsets described={described} />
+        <ResetOffsets details={details} />
       </DialogButton>
       {paused && (
         <ActionButton
           label={t('Resume')}
           title={t('Resume {name}', { name: group })}
-          hint={t('The consumers continue where they stopped.')}
+          hint={t('Consumers will resume from their current offsets.')}
           command={cli('group resume', [group])}
           run={() => call(api.POST('/group/resume', { params }))}
         />
@@ -71,7 +71,7 @@ function GroupActions(described: Group) {
         <ActionButton
           label={t('Pause')}
           title={t('Pause {name}', { name: group })}
-          hint={t('Its RocketMQ consumers get no messages until the group is resumed.')}
+          hint={t('RocketMQ consumers will receive no messages until the group is resumed.')}
           command={cli('group pause', [group])}
           run={() => call(api.POST('/group/pause', { params }))}
         />
@@ -79,7 +79,7 @@ function GroupActions(described: Group) {
       <ActionButton
         label={t('Delete')}
         title={t('Delete {name}', { name: group })}
-        hint={t('The group and its committed offsets are deleted. It must have no members.')}
+        hint={t('The group and its committed offsets will be deleted. The group must have no members.')}
         danger
         command={cli('group delete', [group])}
         run={() => call(api.DELETE('/group', { params }))}
@@ -89,8 +89,8 @@ function GroupActions(described: Group) {
   )
 }
 
-function Offsets({ group, offsets, lent = [] }: Group) {
-  const worst = offsets.reduce((most, row) => Math.max(most, row.lag), 0)
+function Offsets({ group, offsets, lent: inFlight = [] }: Group) {
+  const maxLag = offsets.reduce((max, row) => Math.max(max, row.lag), 0)
   return (
     <>
       <Card title={t('Committed offsets')}>
@@ -114,15 +114,15 @@ function Offsets({ group, offsets, lent = [] }: Group) {
                 ),
             },
             { label: t('End offset'), kind: 'number', cell: (row) => known(row.end) },
-            { label: t('Lag'), kind: 'number', cell: (row) => <Meter share={row.lag / worst}>{known(row.lag)}</Meter> },
+            { label: t('Lag'), kind: 'number', cell: (row) => <Meter share={row.lag / maxLag}>{known(row.lag)}</Meter> },
             { label: t('Time lag'), kind: 'number', cell: timeLag },
           ]}
         />
       </Card>
-      {lent.length > 0 && (
+      {inFlight.length > 0 && (
         <Card title={t('In flight')}>
           <Table
-            rows={lent}
+            rows={inFlight}
             rowKey={(row) => `${row.topic}/${row.partition}`}
             columns={[
               { label: t('Topic'), kind: 'name', cell: (row) => <TopicLink topic={row.topic} /> },

@@ -15,7 +15,7 @@ export const GroupsPage = () => (
   </Page>
 )
 
-/** With a topic, GroupList shows the groups that read it, and their lag in it. */
+/** With a topic, GroupList shows only the groups that consume that topic, and their lag on it. */
 export function GroupList({ topic }: { topic?: string }) {
   const query = { ...listParams(['name', 'members', 'lag', 'lagMs']), topic }
   const groups = useQuery((signal) => call(api.GET('/groups', { params: { query }, signal })), [query])
@@ -31,7 +31,7 @@ export function GroupList({ topic }: { topic?: string }) {
           kind: 'name',
           sort: 'name',
           cell: (row) => (
-            <Stacked note={row.clash && <Badge tone="bad">{t('Subscriptions differ')}</Badge>}>
+            <Stacked note={row.clash && <Badge tone="bad">{t('Subscription mismatch')}</Badge>}>
               <GroupLink group={row.group} />
             </Stacked>
           ),
@@ -40,7 +40,7 @@ export function GroupList({ topic }: { topic?: string }) {
         { label: t('State'), cell: (row) => <GroupState {...row} /> },
         { label: t('Members'), kind: 'number', sort: 'members', cell: (row) => number(row.members) },
         { label: t('Topics'), kind: 'number', cell: (row) => number(row.topics) },
-        { label: t('Lag'), kind: 'number', sort: 'lag', cell: (row) => <LagTrend lag={row.lag} answer={row} /> },
+        { label: t('Lag'), kind: 'number', sort: 'lag', cell: (row) => <LagTrend lag={row.lag} response={row} /> },
         { label: t('Time lag'), kind: 'number', sort: 'lagMs', cell: timeLag },
       ]}
     />

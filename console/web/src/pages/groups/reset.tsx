@@ -1,4 +1,4 @@
-// Offsets are reset in two steps: the first is a dry run, and the second shows its result before anything changes.
+// An offset reset has two steps: a dry run, then a review of its result before the reset is applied.
 import { api, call, type Schema } from '../../api/client'
 import type { operations } from '../../api/schema'
 import { cli } from '../../command'
@@ -40,30 +40,30 @@ function change(group: string, body: Reset) {
   return { command: cli('group reset', [group], flags), run: () => call(api.POST('/group/reset', { params: { query: { group } }, body })) }
 }
 
-export function ResetOffsets({ described, initial = blank }: { described: Schema['Group']; initial?: Form }) {
+export function ResetOffsets({ details, initial = blank }: { details: Schema['Group']; initial?: Form }) {
   const { form, bind } = useForm(initial)
   return (
     <Action
       title={t('Reset offsets: choose a position')}
       label={t('Dry run')}
-      {...change(described.group, request(form, true))}
-      done={(moves) => openDialog(<Review described={described} form={form} moves={moves} />)}
+      {...change(details.group, request(form, true))}
+      done={(moves) => openDialog(<Review details={details} form={form} moves={moves} />)}
     >
-      {described.members.length > 0 && <Notice tone="warn">{t('The group has members. Stop them before you reset its offsets.')}</Notice>}
+      {details.members.length > 0 && <Notice tone="warn">{t('The group has active members. Stop them before resetting offsets.')}</Notice>}
       <Select
-        label={t('Move to')}
+        label={t('Reset to')}
         {...bind('to')}
         options={{
-          earliest: t('The oldest message'),
-          latest: t('The end'),
-          time: t('A time'),
-          offset: t('An offset'),
-          shift: t('A distance from the current offset'),
+          earliest: t('Earliest offset'),
+          latest: t('Latest offset'),
+          time: t('Timestamp'),
+          offset: t('Specific offset'),
+          shift: t('Shift from the current offset'),
         }}
       />
       {form.to === 'offset' && <Input label={t('Offset')} type="number" min={0} required {...bind('offset')} />}
       {form.to === 'shift' && (
-        <Input label={t('Distance')} hint={t('A negative number goes back.')} type="number" required {...bind('shift')} />
+        <Input label={t('Shift by')} hint={t('A negative value moves the offset backward.')} type="number" required {...bind('shift')} />
       )}
       {form.to === 'time' && (
         <>
@@ -92,14 +92,14 @@ function effect({ from, to }: Schema['Move']) {
   return to < from ? t('Replays {n}', { n: number(from - to) }) : t('Skips {n}', { n: number(to - from) })
 }
 
-function Review({ described, form, moves }: { described: Schema['Group']; form: Form; moves: Schema['Move'][] }) {
+function Review({ details, form, moves }: { details: Schema['Group']; form: Form; moves: Schema['Move'][] }) {
   return (
     <Action
       title={t('Reset offsets: review')}
       label={t('Reset offsets')}
       danger
-      {...change(described.group, request(form, false))}
-      back={() => openDialog(<ResetOffsets described={described} initial={form} />)}
+      {...change(details.group, request(form, false))}
+      back={() => openDialog(<ResetOffsets details={details} initial={form} />)}
     >
       <p>{t('This is the result of the dry run. Nothing has changed yet.')}</p>
       <Table

@@ -29,10 +29,10 @@ export const timeLag = ({ lagMs }: { lagMs: number }) => (lagMs > 0 ? duration(l
 
 const maxSamples = 60
 
-/** LagTrend draws the lag since the page was opened. Each new answer of the node adds a sample. */
-export function LagTrend({ lag, answer }: { lag: number; answer: object }) {
+/** LagTrend plots the lag since the page was opened. Each response adds a sample. */
+export function LagTrend({ lag, response }: { lag: number; response: object }) {
   const samples = useRef([lag])
-  const values = useMemo(() => (samples.current = [...samples.current, lag].slice(-maxSamples)), [answer])
+  const values = useMemo(() => (samples.current = [...samples.current, lag].slice(-maxSamples)), [response])
   return (
     <>
       {number(lag)}

@@ -3,10 +3,10 @@ import type { Schema } from '../../api/client'
 import { bytes } from '../../format'
 import { t } from '../../i18n'
 import { Segments } from '../../ui/form'
-import { bodyStart, hexDump, jsonTokens } from './decode'
+import { bodyPrefix, hexDump, jsonTokens } from './decode'
 
 export function Body({ message }: { message: Schema['Message'] }) {
-  const { data, size } = useMemo(() => bodyStart(message), [message])
+  const { data, size } = useMemo(() => bodyPrefix(message), [message])
   const text = new TextDecoder().decode(data)
   const json = useMemo(() => jsonTokens(text), [text])
   const [view, setView] = useState(message.bodyBase64 ? 'hex' : json ? 'json' : 'text')

@@ -12,7 +12,7 @@ import { Table, type Column } from '../../ui/table'
 import { Time } from '../../ui/values'
 import { Export } from './export'
 import { MessageLink, Source } from './message'
-import { filters, pageOfMessages, position, SearchForm } from './search'
+import { filters, pageLimits, position, SearchForm } from './search'
 import { useTail } from './tail'
 
 type Message = Schema['Message']
@@ -21,7 +21,7 @@ const maxCellChars = 48
 const shorten = (text = '') => (text.length > maxCellChars ? `${text.slice(0, maxCellChars)}…` : text)
 const rowKey = ({ broker, partition, offset }: Message) => `${broker}/${partition}/${offset}`
 
-/** A message spells its topic as RocketMQ does. Links keep the name that the page was opened with. */
+/** A message carries its RocketMQ topic name. Links use the topic name from the page URL instead. */
 export const messageColumns = (topic: string) =>
   ({
     offset: { label: t('Offset'), kind: 'number', cell: (message) => <MessageLink {...message} topic={topic} /> },
@@ -48,14 +48,14 @@ export function MessageBrowser({ topic, columns = Object.values(messageColumns(t
 }
 
 function Results({ topic, columns }: Props) {
-  const wanted = { ...filters(), ...position() }
-  const query = { ...wanted, ...pageOfMessages }
-  // A search costs the node a scan, so it is not repeated unasked.
+  const criteria = { ...filters(), ...position() }
+  const query = { ...criteria, ...pageLimits }
+  // A search runs a scan on the node, so it is not polled.
   const result = useQuery((signal) => call(api.GET('/topics/{topic}/messages', { params: { path: { topic }, query }, signal })), [query], {
     poll: false,
   })
-  const narrowed = Object.values(wanted).some((value) => value !== undefined)
-  const empty = narrowed ? <NoMatch /> : <Empty title={t('No messages yet')} command={cli('produce', [topic, 'hello'])} />
+  const filtered = Object.values(criteria).some((value) => value !== undefined)
+  const empty = filtered ? <NoMatch /> : <Empty title={t('No messages yet')} command={cli('produce', [topic, 'hello'])} />
   return (
     <Loaded query={result}>
       {(page) => (
@@ -78,7 +78,7 @@ function Results({ topic, columns }: Props) {
               <Paging {...page} />
             </div>
           </div>
-          {page.exhausted && <Notice tone="warn">{t('The search stopped at its cost limit. Continue with Older or Newer.')}</Notice>}
+          {page.exhausted && <Notice tone="warn">{t('The search reached the scan limit. Select Older or Newer to continue.')}</Notice>}
           <Table rows={param('start') ? page.messages : page.messages.toReversed()} columns={columns} rowKey={rowKey} empty={empty} />
         </>
       )}
@@ -107,7 +107,7 @@ function LiveTail({ topic, columns }: Props) {
     <>
       <div class="spread toolbar">
         <small class="legend good">
-          {tail.skipped ? t('Messages arrive faster than they can be shown. Some are skipped.') : t('New messages appear at the top.')}
+          {tail.skipped ? t('The message rate is too high to display. Some messages are skipped.') : t('New messages appear at the top.')}
         </small>
         <button aria-pressed onClick={() => setParams({ live: '' })}>
           {t('Live tail')}

@@ -1,7 +1,7 @@
-/** How much of a body is decoded and shown. The rest can be downloaded. */
+/** The maximum number of body bytes to decode and display. The full body can be downloaded. */
 export const maxShownBytes = 64 * 1024
 
-/** Deeper JSON is not indented further: the indentation of a body of brackets would grow with the square of its size. */
+/** Limits JSON indentation, which would otherwise grow quadratically for a body of nested brackets. */
 const maxIndent = 16
 
 export interface Token {
@@ -9,7 +9,7 @@ export interface Token {
   kind?: 'member' | 'string' | 'literal'
 }
 
-/** jsonTokens indents JSON, or returns undefined for other text. It keeps each token as it was written, since parsing would round 64-bit IDs. */
+/** jsonTokens indents JSON, or returns undefined for other text. Tokens are kept verbatim, because parsing would round 64-bit IDs. */
 export function jsonTokens(json: string): Token[] | undefined {
   try {
     JSON.parse(json)
@@ -51,8 +51,8 @@ export function hexDump(data: Uint8Array) {
   return lines.join('\n')
 }
 
-/** bodyStart returns the bytes that are shown, and the size of the whole body. */
-export function bodyStart({ body = '', bodyBase64, cutFrom }: { body?: string; bodyBase64?: string; cutFrom?: number }) {
+/** bodyPrefix returns the bytes to display and the size of the full body. */
+export function bodyPrefix({ body = '', bodyBase64, cutFrom }: { body?: string; bodyBase64?: string; cutFrom?: number }) {
   if (bodyBase64) {
     const binary = atob(bodyBase64)
     return { data: Uint8Array.from(binary.slice(0, maxShownBytes), (char) => char.charCodeAt(0)), size: cutFrom ?? binary.length }

@@ -5,11 +5,11 @@ import { t } from '../../i18n'
 import { closeDialog, Dialog } from '../../ui/dialog'
 import { Select } from '../../ui/form'
 import { Failure } from '../../ui/status'
-import { readMessage } from './place'
+import { readMessage } from './location'
 
 type Message = Schema['Message']
 
-/** A spreadsheet runs a cell that begins like a formula, even in quotes. An apostrophe before it keeps it text. */
+/** Spreadsheets evaluate a cell that starts like a formula, even if quoted. A leading apostrophe prevents that. */
 function csvCell(value: string | number | object = '') {
   const text = typeof value === 'object' ? JSON.stringify(value) : String(value)
   return `"${/^(\s*[=+\-@＝＋－＠]|[\t\r\n])/.test(text) ? "'" : ''}${text.replaceAll('"', '""')}"`
@@ -26,7 +26,7 @@ function download(name: string, content: string) {
   link.href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }))
   link.download = name
   link.click()
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000) // the browser reads it after this function has returned
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000) // the browser reads the blob after this function returns
 }
 
 export function Export({ topic, messages }: { topic: string; messages: Message[] }) {
@@ -40,7 +40,7 @@ export function Export({ topic, messages }: { topic: string; messages: Message[]
   return (
     <Dialog title={t('Export')}>
       <form class="stack" onSubmit={onSubmit}>
-        <p>{t('The file holds the messages of this page, with their whole bodies.')}</p>
+        <p>{t('The file contains the messages on this page, with full bodies.')}</p>
         <Select<string> label={t('Format')} value={format} onChange={setFormat} options={{ json: 'JSON', csv: 'CSV' }} />
         <Failure error={error} />
         <div class="row end">

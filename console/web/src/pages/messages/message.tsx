@@ -12,39 +12,39 @@ import { Details } from '../../ui/layout'
 import { Loaded } from '../../ui/status'
 import { Protocol } from '../../ui/values'
 import { Body } from './body'
-import { messagePath, readMessage, type Place } from './place'
+import { messagePath, readMessage, type MessageLocation } from './location'
 import { Produce, Resend } from './produce'
 
 type Message = Schema['Message']
 
-/** Only messages in RocketMQ's format have a born host. The command line and the HTTP API write that format too. */
+/** Only messages in RocketMQ format have a born host. The CLI and the HTTP API also write that format. */
 export const Source = ({ bornHost }: Message) => <Protocol name={bornHost ? 'rocketmq' : 'kafka'} />
 
-/** A click shows the message over the list. The link itself leads to the message's own page. */
-export function MessageLink(place: Place) {
+/** A click opens the message in a drawer over the list. The link target is the message's own page. */
+export function MessageLink(target: MessageLocation) {
   function onClick(event: MouseEvent) {
     if (event.ctrlKey || event.metaKey || event.shiftKey) return
     event.preventDefault()
     openDialog(
-      <Dialog kind="drawer" title={t('Message in {topic}', { topic: place.topic })}>
-        <MessageView {...place} />
+      <Dialog kind="drawer" title={t('Message in {topic}', { topic: target.topic })}>
+        <MessageView {...target} />
       </Dialog>,
     )
   }
   return (
-    <a class="row-link" href={href(messagePath(place))} aria-haspopup="dialog" onClick={onClick}>
-      {place.offset}
+    <a class="row-link" href={href(messagePath(target))} aria-haspopup="dialog" onClick={onClick}>
+      {target.offset}
     </a>
   )
 }
 
-export function MessageView(place: Place) {
-  const query = useQuery((signal) => readMessage(place, signal), messagePath(place), { poll: false })
+export function MessageView(target: MessageLocation) {
+  const query = useQuery((signal) => readMessage(target, signal), messagePath(target), { poll: false })
   return (
     <Loaded query={query}>
       {(message) => (
         <>
-          <MessageActions {...message} topic={place.topic} />
+          <MessageActions {...message} topic={target.topic} />
           <Body key={message.offsetMsgId} message={message} />
           <div class="columns">
             <div>
@@ -56,7 +56,7 @@ export function MessageView(place: Place) {
               <Details entries={Object.entries(message.properties)} />
             </div>
           </div>
-          <ReadCommands {...place} />
+          <ReadCommands {...target} />
         </>
       )}
     </Loaded>
@@ -108,7 +108,7 @@ function Metadata(message: Message) {
   )
 }
 
-function ReadCommands({ topic, partition, offset }: Place) {
+function ReadCommands({ topic, partition, offset }: MessageLocation) {
   const [tool, setTool] = useState('duolog')
   const commands: Record<string, string> = {
     duolog: cli('get', [topic], { partition, offset }),
@@ -118,7 +118,7 @@ function ReadCommands({ topic, partition, offset }: Place) {
   return (
     <div class="field">
       <div class="spread">
-        <h3>{t('Read it on the command line')}</h3>
+        <h3>{t('Read from the command line')}</h3>
         <Segments label={t('Tool')} value={tool} onChange={setTool} options={{ duolog: 'duolog', kcat: 'kcat', curl: 'curl' }} />
       </div>
       <Copyable text={commands[tool] ?? ''} />

@@ -6,9 +6,9 @@ import { t } from '../../i18n'
 import { Action } from '../../ui/action'
 import { Checkbox, Input, Pairs, TextArea, useForm } from '../../ui/form'
 import { toast } from '../../ui/toast'
-import { messagePath, type Place } from './place'
+import { messagePath, type MessageLocation } from './location'
 
-/** These properties describe one delivery of the original. A copy with them would be delayed again, or dropped as a duplicate. */
+/** These properties are specific to one delivery. A copy that kept them would be delayed again, or dropped as a duplicate. */
 const systemProperty =
   /^(KEYS|TAGS|UNIQ_KEY|WAIT|DELAY|CLUSTER|MSG_REGION|TRACE_ON|PGROUP|TRAN_MSG|ORIGIN_MESSAGE_ID|RETRY_TOPIC|(MAX_)?RECONSUME_TIMES?|(MIN|MAX)_OFFSET|(TIMER|REAL|DLQ|TRANSACTION)_.*|__STARTDELIVERTIME)$/
 
@@ -54,7 +54,7 @@ export function Produce({ topic, original }: { topic: string; original?: Schema[
         <Input label={t('Tag')} {...bind('tag')} />
       </div>
       <TextArea label={t('Body')} {...bind('body')} />
-      <Checkbox label={t('The body is binary, written in Base64')} {...bind('base64')} />
+      <Checkbox label={t('The body is Base64-encoded binary data')} {...bind('base64')} />
       <Pairs label={t('Headers (properties)')} {...bind('headers')} />
       <div class="pair">
         <Input label={t('Partition')} type="number" min={0} placeholder={t('By key')} {...bind('partition')} />
@@ -64,7 +64,7 @@ export function Produce({ topic, original }: { topic: string; original?: Schema[
   )
 }
 
-export function Resend({ topic, partition, offset }: Place) {
+export function Resend({ topic, partition, offset }: MessageLocation) {
   const [to, setTo] = useState(topic)
   const path = { topic, partition, offset }
   return (
@@ -75,7 +75,13 @@ export function Resend({ topic, partition, offset }: Place) {
       run={() => call(api.POST('/topics/{topic}/messages/{partition}/{offset}/resend', { params: { path, query: { to } } }))}
       done={stored}
     >
-      <Input label={t('Topic')} hint={t('Every group that reads this topic gets the copy.')} required value={to} onChange={setTo} />
+      <Input
+        label={t('Topic')}
+        hint={t('Every group that consumes this topic will receive the copy.')}
+        required
+        value={to}
+        onChange={setTo}
+      />
     </Action>
   )
 }

@@ -1,4 +1,4 @@
-// What to read of a topic: the form, and the API's query that follows from the URL.
+// The message search form, and the API query derived from the URL.
 import type { operations } from '../../api/schema'
 import { isoTime, optionalNumber } from '../../format'
 import { t } from '../../i18n'
@@ -7,9 +7,9 @@ import { Input, Select, useSearchForm } from '../../ui/form'
 
 export type MessageQuery = NonNullable<operations['readMessages']['parameters']['query']>
 
-export const pageOfMessages = { limit: 25, maxBodyBytes: 256 }
+export const pageLimits = { limit: 25, maxBodyBytes: 256 }
 
-/** A lookup in the index takes no filters. */
+/** Index lookups do not support filters. */
 const isLookup = (start: string) => start === 'key' || start === 'id'
 
 export function filters(): MessageQuery {

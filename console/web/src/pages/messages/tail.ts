@@ -1,13 +1,13 @@
 import { useEffect, useState } from 'preact/hooks'
 import { api, call, type Schema } from '../../api/client'
 import { refreshMs, type Query } from '../../api/hooks'
-import { pageOfMessages, type MessageQuery } from './search'
+import { pageLimits, type MessageQuery } from './search'
 
 const maxMessages = 200
 const longPollMs = 20_000
 const pauseMs = 500
 
-/** useTail follows a topic, newest first. When it falls behind it jumps to the end, so a busy topic costs the node two reads a second. */
+/** useTail follows a topic, newest first. It skips to the end when it lags, so a busy topic causes two reads per second. */
 export function useTail(topic: string, filters: MessageQuery) {
   const [state, setState] = useState<Query<Schema['Message'][]> & { skipped?: boolean }>({ loading: true })
 
@@ -18,7 +18,7 @@ export function useTail(topic: string, filters: MessageQuery) {
 
     async function read() {
       const following = after !== undefined
-      const query = { ...filters, ...pageOfMessages, ...(following && { after, limit: maxMessages, waitMs: longPollMs }) }
+      const query = { ...filters, ...pageLimits, ...(following && { after, limit: maxMessages, waitMs: longPollMs }) }
       const page = await call(api.GET('/topics/{topic}/messages', { params: { path: { topic }, query }, signal }))
       const behind = following && page.more && (page.exhausted || page.messages.length === maxMessages)
       after = behind ? undefined : page.next

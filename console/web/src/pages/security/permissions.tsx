@@ -36,8 +36,8 @@ export function Permissions() {
   return (
     <Card>
       <Empty
-        title={t('Permissions are off')}
-        hint={t('Every client may do everything until the nodes have an authorizer.')}
+        title={t('Authorization is disabled')}
+        hint={t('All operations are allowed until an authorizer is configured.')}
         command={cli('config explain', ['authorizer.class.name'])}
       />
     </Card>
@@ -111,7 +111,7 @@ function AddRule() {
       run={() => call(api.POST('/acls', { body: { ...form, host: form.host || undefined } }))}
     >
       <div class="pair">
-        <Input label={t('User')} hint={t('* stands for everybody.')} required {...bind('user')} />
+        <Input label={t('User')} hint={t('* matches all users.')} required {...bind('user')} />
         <Select label={t('Operation')} options={[...operations, 'all']} {...bind('action')} />
       </div>
       <Input
@@ -121,7 +121,7 @@ function AddRule() {
         {...bind('resource')}
       />
       <Input label={t('IP address')} placeholder={t('All')} {...bind('host')} />
-      <Checkbox label={t('Deny it, whatever other rules allow')} {...bind('deny')} />
+      <Checkbox label={t('Deny (overrides allow rules)')} {...bind('deny')} />
     </Action>
   )
 }
@@ -129,7 +129,7 @@ function AddRule() {
 function Explain() {
   const { form, bind, onSubmit } = useSearchForm(['user', 'action', 'resource', 'from'])
   return (
-    <Card title={t('Test a permission')}>
+    <Card title={t('Test authorization')}>
       <form class="filters" onSubmit={onSubmit}>
         <Input label={t('User')} required {...bind('user')} />
         <Select label={t('Operation')} options={operations} {...bind('action')} value={form.action || 'read'} />
@@ -137,16 +137,16 @@ function Explain() {
         <Input label={t('IP address')} {...bind('from')} />
         <button>{t('Test')}</button>
       </form>
-      {param('user') && <Verdict />}
+      {param('user') && <Decision />}
     </Card>
   )
 }
 
-function Verdict() {
+function Decision() {
   const query = { user: param('user'), action: param('action') || 'read', resource: param('resource'), from: param('from') || undefined }
-  const verdict = useQuery((signal) => call(api.GET('/acls/explain', { params: { query }, signal })), [query])
+  const decision = useQuery((signal) => call(api.GET('/acls/explain', { params: { query }, signal })), [query])
   return (
-    <Loaded query={verdict}>
+    <Loaded query={decision}>
       {({ allowed, why }) => (
         <Notice tone={allowed ? 'good' : 'warn'}>
           <strong>{allowed ? t('Allowed.') : t('Denied.')}</strong> <span lang="en">{why}</span>

@@ -15,10 +15,10 @@ type Entity = Schema['Quota']['entity']
 const limits = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage', 'controller_mutation_rate', 'connection_creation_rate']
 
 // The default entity has an empty name in the API, and the name * on the command line and here.
-const shown = (name?: string) => (name === '' ? '*' : (name ?? ''))
-const whom = (entity: Entity) =>
+const displayName = (name?: string) => (name === '' ? '*' : (name ?? ''))
+const formatEntity = (entity: Entity) =>
   Object.entries(entity)
-    .map(([kind, name]) => `${kind}:${shown(name)}`)
+    .map(([kind, name]) => `${kind}:${displayName(name)}`)
     .join(',')
 
 export function Quotas() {
@@ -36,16 +36,16 @@ export function Quotas() {
         {(quotas) => (
           <Table
             rows={quotas.flatMap((quota) => Object.entries(quota.limits).map(([limit, value]) => ({ entity: quota.entity, limit, value })))}
-            rowKey={(row) => `${whom(row.entity)}/${row.limit}`}
+            rowKey={(row) => `${formatEntity(row.entity)}/${row.limit}`}
             empty={
               <Empty
                 title={t('No quotas')}
-                hint={t('A quota limits what a client takes of each node.')}
+                hint={t('A quota limits the resource usage of a client on each node.')}
                 command={cli('quota set', ['user:alice', 'producer_byte_rate=1048576'])}
               />
             }
             columns={[
-              { label: t('Applies to'), kind: 'name', cell: (row) => whom(row.entity) },
+              { label: t('Applies to'), kind: 'name', cell: (row) => formatEntity(row.entity) },
               { label: t('Limit'), cell: (row) => <code>{row.limit}</code> },
               {
                 label: t('Value'),
@@ -61,9 +61,9 @@ export function Quotas() {
                 <ActionButton
                   label={t('Remove')}
                   title={t('Remove quota')}
-                  hint={`${whom(entity)} · ${limit}`}
+                  hint={`${formatEntity(entity)} · ${limit}`}
                   danger
-                  command={cli('quota remove', [whom(entity), limit])}
+                  command={cli('quota remove', [formatEntity(entity), limit])}
                   run={() => call(api.PATCH('/quotas', { body: { entity, unset: [limit] } }))}
                 />
               </>
@@ -76,7 +76,13 @@ export function Quotas() {
 }
 
 export function SetQuota({ entity, limit = 'producer_byte_rate', value = '' }: { entity: Entity; limit?: string; value?: string }) {
-  const { form, bind } = useForm({ user: shown(entity.user), client: shown(entity['client-id']), ip: shown(entity.ip), limit, value })
+  const { form, bind } = useForm({
+    user: displayName(entity.user),
+    client: displayName(entity['client-id']),
+    ip: displayName(entity.ip),
+    limit,
+    value,
+  })
   const byAddress = form.limit === 'connection_creation_rate'
   const names: Entity = byAddress ? { ip: form.ip } : { user: form.user, 'client-id': form.client }
   const given = Object.entries(names).filter(([, name]) => name)
@@ -88,7 +94,7 @@ export function SetQuota({ entity, limit = 'producer_byte_rate', value = '' }: {
     <Action
       title={t('Set quota')}
       label={t('Save')}
-      command={cli('quota set', [whom(body.entity) || 'WHOM', ...assignments(body.set)])}
+      command={cli('quota set', [formatEntity(body.entity) || 'ENTITY', ...assignments(body.set)])}
       run={() => call(api.PATCH('/quotas', { body }))}
     >
       <Select label={t('Limit')} options={limits} {...bind('limit')} />
@@ -101,7 +107,7 @@ export function SetQuota({ entity, limit = 'producer_byte_rate', value = '' }: {
           <Input label={t('Client ID')} {...bind('client')} />
         </div>
       )}
-      <small>{t('* stands for all that have no quota of their own.')}</small>
+      <small>{t('* sets the default for entities without a specific quota.')}</small>
     </Action>
   )
 }

@@ -32,7 +32,7 @@ export function Users() {
             empty={
               <Empty
                 title={t('No users yet')}
-                hint={t('One user works for both protocols and for this console.')}
+                hint={t('The same credentials work for Kafka, RocketMQ and this console.')}
                 command={cli('user add', ['alice'])}
               />
             }
@@ -61,7 +61,7 @@ export function Users() {
                 <ActionButton
                   label={t('Delete')}
                   title={t('Delete {name}', { name: row.user })}
-                  hint={t('The user can no longer log in.')}
+                  hint={t('The user will no longer be able to authenticate.')}
                   danger
                   command={cli('user remove', [row.user])}
                   run={() => call(api.DELETE('/users', { params: { query: { user: row.user } } }))}
@@ -76,8 +76,8 @@ export function Users() {
 }
 
 function SetUser({ existing }: { existing?: Schema['User'] }) {
-  const signs = existing?.credentials.some(({ mechanism }) => !mechanism.startsWith('SCRAM')) ?? false
-  const { form, bind } = useForm({ user: existing?.user ?? '', password: '', rocketmq: signs })
+  const hasAccessKey = existing?.credentials.some(({ mechanism }) => !mechanism.startsWith('SCRAM')) ?? false
+  const { form, bind } = useForm({ user: existing?.user ?? '', password: '', rocketmq: hasAccessKey })
   return (
     <Action
       title={existing ? t('Change the password of {user}', { user: existing.user }) : t('Add user')}
@@ -86,15 +86,17 @@ function SetUser({ existing }: { existing?: Schema['User'] }) {
       run={() => call(api.POST('/users', { body: { ...form, password: form.password || undefined } }))}
       done={({ user, password }) => (password ? openDialog(<NewPassword user={user} password={password} />) : toast(t('Done.')))}
     >
-      {!existing && <Input label={t('User')} hint={t('If the user exists, this replaces its password.')} required {...bind('user')} />}
+      {!existing && (
+        <Input label={t('User')} hint={t('If the user already exists, the password is replaced.')} required {...bind('user')} />
+      )}
       <Input
         label={t('Password')}
-        hint={t('Leave it empty to get a random one.')}
+        hint={t('Leave empty to generate a random password.')}
         type="password"
         autocomplete="new-password"
         {...bind('password')}
       />
-      <Checkbox label={t('Also for RocketMQ clients, as access key and secret key')} {...bind('rocketmq')} />
+      <Checkbox label={t('Also use as RocketMQ access key and secret key')} {...bind('rocketmq')} />
     </Action>
   )
 }
@@ -102,7 +104,7 @@ function SetUser({ existing }: { existing?: Schema['User'] }) {
 function NewPassword({ user, password }: { user: string; password: string }) {
   return (
     <Dialog title={t('Password of {user}', { user })}>
-      <p>{t('Copy it now. It is not shown again.')}</p>
+      <p>{t('Copy the password now. It will not be shown again.')}</p>
       <Copyable text={password} />
     </Dialog>
   )

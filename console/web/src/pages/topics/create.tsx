@@ -51,7 +51,7 @@ export function CreateTopic({ partitions = '', configs = [] }: { partitions?: st
   )
 }
 
-/** CloneTopic fills the form with the partition count and the settings of another topic. */
+/** CloneTopic prefills the form with the partition count and settings of another topic. */
 export function CloneTopic({ name: topic, partitions }: Schema['Topic']) {
   const query = useQuery((signal) => call(api.GET('/topics/{topic}/configs', { params: { path: { topic } }, signal })), [], { poll: false })
   if (!query.data)

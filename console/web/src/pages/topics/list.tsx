@@ -58,7 +58,7 @@ export function TopicsPage() {
 }
 
 function retention({ messageType, retentionMs }: Schema['TopicRow']) {
-  if (!messageType) return '' // the user may not read the topic's settings
+  if (!messageType) return '' // the user is not authorized to read the topic's settings
   return retentionMs < 0 ? t('Forever') : duration(retentionMs)
 }
 

@@ -62,8 +62,8 @@ function AddPartitions({ topic, count }: { topic: string; count: number }) {
       run={() => call(api.PATCH('/topics/{topic}', { params: { path: { topic } }, body: { partitions: Number(partitions) } }))}
     >
       <Input
-        label={t('Partitions in total')}
-        hint={t('Keys may map to other partitions afterwards. Partitions cannot be removed.')}
+        label={t('Total partitions')}
+        hint={t('Adding partitions can change the partition of a key. Partitions cannot be removed.')}
         type="number"
         required
         min={count + 1}

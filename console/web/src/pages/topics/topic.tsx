@@ -18,21 +18,21 @@ import { Partitions, records } from './partitions'
 
 type Topic = Schema['Topic']
 
-export function TopicPage({ topic, path: [tab = 'messages', ...place] }: { topic: string; path: string[] }) {
+export function TopicPage({ topic, path: [tab = 'messages', ...subpath] }: { topic: string; path: string[] }) {
   const query = useQuery((signal) => call(api.GET('/topics/{topic}', { params: { path: { topic } }, signal })))
   return (
     <Page title={topic} parent={<a href={href(['topics'])}>{t('Topics')}</a>} actions={query.data && <TopicActions {...query.data} />}>
       <Loaded query={query}>
-        {(described) => (
+        {(details) => (
           <>
-            {described.lacks && <Notice tone="warn">{described.lacks}</Notice>}
-            <Totals {...described} />
+            {details.lacks && <Notice tone="warn">{details.lacks}</Notice>}
+            <Totals {...details} />
             <Tabs
               base={['topics', topic]}
               current={tab}
               tabs={{ messages: t('Messages'), partitions: t('Partitions'), groups: t('Groups'), settings: t('Settings') }}
             />
-            {content(described, tab, place)}
+            {content(details, tab, subpath)}
           </>
         )}
       </Loaded>
@@ -73,8 +73,8 @@ function Totals({ partitions }: Topic) {
   )
 }
 
-function TopicActions(described: Topic) {
-  const topic = described.name
+function TopicActions(details: Topic) {
+  const topic = details.name
   const params = { path: { topic } }
   return (
     <>
@@ -82,12 +82,12 @@ function TopicActions(described: Topic) {
         <Produce topic={topic} />
       </DialogButton>
       <DialogButton label={t('Clone')}>
-        <CloneTopic {...described} />
+        <CloneTopic {...details} />
       </DialogButton>
       <ActionButton
         label={t('Purge')}
         title={t('Purge {name}', { name: topic })}
-        hint={t('All messages are deleted for good. The topic and its settings stay.')}
+        hint={t('All messages will be permanently deleted. The topic and its settings are kept.')}
         danger
         confirm={topic}
         command={cli('topic purge', [topic])}
@@ -96,7 +96,7 @@ function TopicActions(described: Topic) {
       <ActionButton
         label={t('Delete')}
         title={t('Delete {name}', { name: topic })}
-        hint={t('The topic and all its messages are deleted for good.')}
+        hint={t('The topic and all its messages will be permanently deleted.')}
         danger
         confirm={topic}
         command={cli('topic delete', [topic])}

@@ -1,0 +1,18 @@
+import { api, call, type Schema } from '../../api/client'
+
+/** A MessageLocation identifies a stored message. */
+export type MessageLocation = Pick<Schema['Message'], 'topic' | 'partition' | 'offset'>
+
+/** A message has the same path in the console and in the API. */
+export const messagePath = ({ topic, partition, offset }: MessageLocation) => [
+  'topics',
+  topic,
+  'messages',
+  String(partition),
+  String(offset),
+]
+
+/** readMessage fetches the full message. Lists contain only a prefix of each body. */
+export function readMessage({ topic, partition, offset }: MessageLocation, signal?: AbortSignal) {
+  return call(api.GET('/topics/{topic}/messages/{partition}/{offset}', { params: { path: { topic, partition, offset } }, signal }))
+}
