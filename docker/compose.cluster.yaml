@@ -1,13 +1,13 @@
-# Three nodes that are one cluster, with three replicas of everything; any one of them may die. Two listeners for each protocol,
-# because a client is told the advertised address of the listener that it used:
+# A three-node cluster with replication factor 3, which tolerates the failure of one node. Each protocol has two
+# listeners, because a client receives the advertised address of the listener that it connected to:
 #
 #   on this machine         Kafka 127.0.0.1:9092, 9192, 9292     RocketMQ name servers 127.0.0.1:9876, 9877, 9878
 #   in the compose network  Kafka duolog-1:19092, duolog-2, …    RocketMQ name servers duolog-1:19876, duolog-2, …
 #
-# Each node has a port for each of the three shards: the one of its RocketMQ listener and the two behind it. Those around them are for
-# RocketMQ's Java clients up to 4.5.0.
+# Each node has one RocketMQ port per shard: the port of its RocketMQ listener and the next two. The surrounding ports
+# serve RocketMQ Java clients up to 4.5.0.
 #
-# `make image` makes the image, `make cluster-up` starts this and waits until all are healthy.
+# `make image` builds the image. `make cluster-up` starts the cluster and waits until all nodes are healthy.
 x-node: &node
   image: "${DUOLOG_IMAGE:-duolog:latest}"
   stop_grace_period: 30s
@@ -32,7 +32,7 @@ services:
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9092,ROCKETMQ_HOST://:10911,NAMESRV_HOST://:9876,
         CONTROLLER://:9093,HTTP://:8080
-      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
+      DUOLOG_HTTP_API_ACCESS: open # no authentication for the console, as on the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog-1:19092,ROCKETMQ://duolog-1:20911,NAMESRV://duolog-1:19876,
         PLAINTEXT_HOST://127.0.0.1:9092,ROCKETMQ_HOST://127.0.0.1:10911,NAMESRV_HOST://127.0.0.1:9876,
@@ -55,7 +55,7 @@ services:
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9192,ROCKETMQ_HOST://:10921,NAMESRV_HOST://:9877,
         CONTROLLER://:9093,HTTP://:8080
-      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
+      DUOLOG_HTTP_API_ACCESS: open # no authentication for the console, as on the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog-2:19092,ROCKETMQ://duolog-2:20911,NAMESRV://duolog-2:19876,
         PLAINTEXT_HOST://127.0.0.1:9192,ROCKETMQ_HOST://127.0.0.1:10921,NAMESRV_HOST://127.0.0.1:9877,
@@ -78,7 +78,7 @@ services:
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9292,ROCKETMQ_HOST://:10931,NAMESRV_HOST://:9878,
         CONTROLLER://:9093,HTTP://:8080
-      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
+      DUOLOG_HTTP_API_ACCESS: open # no authentication for the console, as on the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog-3:19092,ROCKETMQ://duolog-3:20911,NAMESRV://duolog-3:19876,
         PLAINTEXT_HOST://127.0.0.1:9292,ROCKETMQ_HOST://127.0.0.1:10931,NAMESRV_HOST://127.0.0.1:9878,

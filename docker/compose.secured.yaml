@@ -1,11 +1,11 @@
-# One node that lets nobody in without a login, and lets nobody do anything without a rule. Kafka's clients log in by SCRAM, and RocketMQ's sign
-# their requests; neither sends the password:
+# A single node that requires authentication and denies every operation that no ACL allows. Kafka clients authenticate
+# with SCRAM and RocketMQ clients sign their requests, so neither sends the password:
 #
 #   on this machine         Kafka 127.0.0.1:9094     RocketMQ name server 127.0.0.1:9876
 #   in the compose network  Kafka duolog:19094       RocketMQ name server duolog:19876
 #
-# Make the key that keeps passwords encrypted, once; the container's user has to be able to read it. Whoever may run commands in the container
-# administers the node, at a listener that nobody else reaches:
+# Generate the password encryption key once; it must be readable by the container's user. Administration uses a
+# listener that is reachable only inside the container, so any user who can run commands there is an administrator:
 #
 #   openssl rand -base64 32 > docker/passwords.key
 #   docker compose -f docker/compose.secured.yaml up -d --wait
@@ -13,9 +13,9 @@
 #   docker compose -f docker/compose.secured.yaml exec duolog /duolog acl add alice all 'topic:*'
 #   docker compose -f docker/compose.secured.yaml exec duolog /duolog acl add alice read 'group:*'
 #
-# Connections are not encrypted, so they should not leave this machine. docs/security.md#tls-for-clients says how to change that.
+# Connections are not encrypted, so keep them on this machine. To enable TLS, see docs/security.md#tls-for-clients.
 #
-# `make image` makes the image.
+# `make image` builds the image.
 services:
   duolog:
     image: "${DUOLOG_IMAGE:-duolog:latest}"
@@ -36,7 +36,7 @@ services:
       DUOLOG_AUTHENTICATIONENABLED: "true"
       DUOLOG_ROCKETMQ_PASSWORD_KEY_FILE: /run/secrets/passwords.key
       DUOLOG_AUTHORIZER_CLASS_NAME: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-      DUOLOG_SUPER_USERS: User:ANONYMOUS # who has not logged in, which is only possible inside the container
+      DUOLOG_SUPER_USERS: User:ANONYMOUS # unauthenticated clients can connect only from inside the container
     volumes:
       - data:/data
     secrets: [passwords.key]

@@ -1,9 +1,10 @@
-# One node. Two listeners for each protocol, because a client is told the advertised address of the listener that it used:
+# A single node. Each protocol has two listeners, because a client receives the advertised address of the listener
+# that it connected to:
 #
 #   on this machine         Kafka 127.0.0.1:9092     RocketMQ name server 127.0.0.1:9876
 #   in the compose network  Kafka duolog:19092       RocketMQ name server duolog:19876
 #
-# `make image` makes the image.
+# `make image` builds the image.
 services:
   duolog:
     image: "${DUOLOG_IMAGE:-duolog:latest}"
@@ -12,14 +13,14 @@ services:
       - "127.0.0.1:9092:9092"
       - "127.0.0.1:9876:9876"
       - "127.0.0.1:10911:10911"
-      - "127.0.0.1:10909:10909" # for RocketMQ's Java clients up to 4.5.0
+      - "127.0.0.1:10909:10909" # for RocketMQ Java clients up to 4.5.0
       - "127.0.0.1:8080:8080"
     environment:
       DUOLOG_LISTENERS: >-
         PLAINTEXT://:19092,ROCKETMQ://:20911,NAMESRV://:19876,
         PLAINTEXT_HOST://:9092,ROCKETMQ_HOST://:10911,NAMESRV_HOST://:9876,
         HTTP://:8080
-      DUOLOG_HTTP_API_ACCESS: open # the console, for all who reach the port, as with the other listeners
+      DUOLOG_HTTP_API_ACCESS: open # no authentication for the console, as on the other listeners
       DUOLOG_ADVERTISED_LISTENERS: >-
         PLAINTEXT://duolog:19092,ROCKETMQ://duolog:20911,NAMESRV://duolog:19876,
         PLAINTEXT_HOST://127.0.0.1:9092,ROCKETMQ_HOST://127.0.0.1:10911,NAMESRV_HOST://127.0.0.1:9876

@@ -1,10 +1,10 @@
-# Alert rules for Prometheus (rule_files). Each says in its description what to do first, because message templates show that,
-# and links to its runbook.
-# `make alerts-test` tries some of them.
+# Prometheus alerting rules (rule_files). Each rule links to its runbook and states the first diagnostic step in its
+# description, because notification templates display that annotation. `make alerts-test` tests some of the rules.
 groups:
   - name: duolog
     rules:
-      # A target is one of ours, whatever its job is called, if it showed our metrics in the last hour. The alert keeps itself up after that.
+      # A target in any job counts as a duolog node if it exported duolog metrics in the last hour. After that hour,
+      # the ALERTS series keeps the alert firing.
       - alert: DuologNodeDown
         expr: >
           up == 0 and on (job, instance)
@@ -12,15 +12,15 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "its log ends with one line that says why; /readyz says how far a start is"
+          summary: "{{ $labels.instance }} is not responding"
+          description: "the last line of the node's log gives the cause; /readyz reports startup progress"
           runbook: docs/troubleshooting.md#a-node-is-down
       - alert: DuologWritesRefused
         expr: duolog_disk_refusing == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes: its disk is above log.disk.high.watermark, or only log.disk.reserve.bytes are free"
-          description: "lower retention.ms of large topics, or give the disk more room; nothing unexpired is deleted by itself"
+          summary: "{{ $labels.instance }} is rejecting writes: disk usage is above log.disk.high.watermark, or only log.disk.reserve.bytes are free"
+          description: "lower retention.ms of large topics, or add disk space; unexpired data is never deleted automatically"
           runbook: docs/troubleshooting.md#the-disk-is-full
       - alert: DuologDiskNearlyFull
         expr: duolog_disk_used_ratio > 0.85
@@ -28,31 +28,31 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
-          description: "duolog_topic_size_bytes shows which topics take the space"
+          description: "duolog_topic_size_bytes shows the disk usage of each topic"
           runbook: docs/troubleshooting.md#the-disk-is-full
       - alert: DuologPartitionsWithoutLeader
         expr: max by (instance) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions take no writes: too few of their replicas are in reach of {{ $labels.instance }}"
-          description: "the first line of duolog doctor names the nodes to start; /readyz of {{ $labels.instance }} does, too"
+          summary: "{{ $value }} partitions are offline: too few of their replicas are reachable from {{ $labels.instance }}"
+          description: "start the nodes listed in the first line of duolog doctor or in /readyz of {{ $labels.instance }}"
           runbook: docs/troubleshooting.md#most-nodes-are-down
       - alert: DuologNoMetadataQuorum
         expr: duolog_metadata_quorum_reached == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reaches no leader of the metadata quorum: topics can't be changed, and no node can start"
-          description: "the first line of duolog doctor names the nodes to start; /healthz of {{ $labels.instance }} does, too"
+          summary: "{{ $labels.instance }} cannot reach the metadata quorum leader: topics cannot be changed, and no node can start"
+          description: "start the nodes listed in the first line of duolog doctor or in /healthz of {{ $labels.instance }}"
           runbook: docs/troubleshooting.md#most-nodes-are-down
       - alert: DuologReplicaBehind
         expr: kafka_server_replicamanager_underreplicatedpartitions > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions led by {{ $labels.instance }} lack a replica"
-          description: "which nodes are down or slow"
+          summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated"
+          description: "check for nodes that are down or slow"
           runbook: docs/troubleshooting.md#a-node-is-catching-up
       - alert: DuologMoveNotFinishing
         expr: max by (job) (duolog_shards_moving) > 0 unless on (job) (sum by (job) (increase(duolog_shard_moves_total[1h])) > 0)
@@ -60,7 +60,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} shards have been moving for more than an hour"
-          description: "duolog doctor names the shards and their nodes; check that those nodes run and have free space"
+          description: "duolog doctor lists the shards and their nodes; check that those nodes are running and have free space"
           runbook: docs/troubleshooting.md#a-move-or-a-drain-does-not-finish
       - alert: DuologRackViolation
         expr: max by (job) (duolog_shards_rack_violations) > 0
@@ -76,7 +76,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "nodes differ by {{ $value }} replicas or preferred leaders"
-          description: "duolog doctor says why the balancer has not corrected it"
+          description: "duolog doctor reports why the balancer has not corrected the skew"
           runbook: docs/troubleshooting.md#the-cluster-is-unbalanced
       - alert: DuologGroupBehind
         expr: max by (group, topic) (duolog_group_lag_seconds) > 300
@@ -84,58 +84,58 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
-          description: "duolog group describe {{ $labels.group }}"
+          description: "run duolog group describe {{ $labels.group }}"
           runbook: docs/troubleshooting.md#a-group-is-stuck
       - alert: DuologSlowDisk
         expr: histogram_quantile(0.99, sum by (le, instance) (rate(duolog_log_sync_seconds_bucket[5m]))) > 0.25
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "one fdatasync in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          description: "what else writes to that disk"
+          summary: "p99 fdatasync latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          description: "check for other processes that write to the same disk"
           runbook: docs/troubleshooting.md#writes-are-slow
       - alert: DuologProducersSlowed
         expr: rate(duolog_core_slowed_total[5m]) > 10
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} slows its producers"
-          description: "duolog_log_sync_seconds and the processor: one of them is at its limit"
+          summary: "{{ $labels.instance }} is applying backpressure to producers"
+          description: "the disk or the CPU is saturated; check duolog_log_sync_seconds and CPU usage"
           runbook: docs/troubleshooting.md#writes-are-slow
       - alert: DuologDamagedBatch
         expr: increase(duolog_core_corrupt_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has read a batch that is damaged"
-          description: "the node's log names file and position; duolog doctor says whether it is repaired"
+          summary: "{{ $labels.instance }} has read a corrupt batch"
+          description: "the node's log reports the file and position; duolog doctor shows the repair status"
           runbook: docs/troubleshooting.md#corrupt-files
       - alert: DuologCorruptionDetected
         expr: increase(duolog_corruptions_detected_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has detected a corrupt file"
-          description: "the node's log names file and position; check the health of the disk"
+          description: "the node's log reports the file and position; check the health of the disk"
           runbook: docs/troubleshooting.md#corrupt-files
       - alert: DuologCorruptionNotRepaired
         expr: duolog_corrupt_files > 0
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has corrupt files that are not repaired"
-          description: "duolog doctor names them; the node's log says what the repair waits for"
+          summary: "{{ $labels.instance }} has unrepaired corrupt files"
+          description: "duolog doctor lists the files; the node's log reports why the repair is blocked"
           runbook: docs/troubleshooting.md#corrupt-files
       - alert: DuologSubscriptionClash
         expr: increase(duolog_rocketmq_subscription_clashes_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "members of one RocketMQ group want different things on {{ $labels.instance }}"
-          description: "the node's log names the group and the members; messages that one of them declines are lost to the group"
+          summary: "members of a RocketMQ group have inconsistent subscriptions on {{ $labels.instance }}"
+          description: "the node's log lists the group and the members; the group misses messages that one member filters out"
           runbook: docs/troubleshooting.md#a-group-is-stuck
       - alert: DuologUndecidedTransactions
         expr: duolog_half_oldest_seconds > 600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "a transactional message on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for its producer"
-          description: "duolog txn list"
+          summary: "a transactional message on {{ $labels.instance }} has been unresolved for {{ $value | humanizeDuration }}"
+          description: "run duolog txn list"
           runbook: docs/troubleshooting.md#a-transactional-message-stays-undecided

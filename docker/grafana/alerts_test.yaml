@@ -1,8 +1,8 @@
-# What the rules do with a few hours of metrics, by Prometheus' own promtool: make alerts-test.
+# Unit tests of the alerting rules, run with promtool: make alerts-test.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: a node is down for two days, in a job of any name; another program of that job is none of ours
+  - name: a node that is down for two days alerts under any job name; other targets of that job do not
     interval: 1m
     input_series:
       - {series: 'up{job="brokers", instance="one:8080"}', values: '1x10 0x2880'}
@@ -18,11 +18,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: brokers, instance: "one:8080"}
             exp_annotations:
-              summary: "one:8080 does not answer"
-              description: "its log ends with one line that says why; /readyz says how far a start is"
+              summary: "one:8080 is not responding"
+              description: "the last line of the node's log gives the cause; /readyz reports startup progress"
               runbook: docs/troubleshooting.md#a-node-is-down
       - {<<: *down, eval_time: 2d}
-  - name: one move that does not finish alerts, a series of moves does not; rack violations and skew alert once per cluster
+  - name: a stuck move alerts, a series of moves does not; rack violations and skew alert once per cluster
     interval: 1m
     input_series:
       - {series: 'duolog_shards_moving{job="stuck", instance="one"}', values: '1x400'}
@@ -41,7 +41,7 @@ tests:
           - exp_labels: {severity: warning, job: stuck}
             exp_annotations:
               summary: "1 shards have been moving for more than an hour"
-              description: "duolog doctor names the shards and their nodes; check that those nodes run and have free space"
+              description: "duolog doctor lists the shards and their nodes; check that those nodes are running and have free space"
               runbook: docs/troubleshooting.md#a-move-or-a-drain-does-not-finish
       - eval_time: 70m
         alertname: DuologRackViolation
@@ -57,9 +57,9 @@ tests:
           - exp_labels: {severity: warning, job: stuck}
             exp_annotations:
               summary: "nodes differ by 3 replicas or preferred leaders"
-              description: "duolog doctor says why the balancer has not corrected it"
+              description: "duolog doctor reports why the balancer has not corrected the skew"
               runbook: docs/troubleshooting.md#the-cluster-is-unbalanced
-  - name: corruption that is repaired at once warns; corruption that persists is critical
+  - name: repaired corruption is a warning; unrepaired corruption is critical
     interval: 1m
     input_series:
       - {series: 'duolog_corruptions_detected_total{instance="one:8080"}', values: '0x5 1x200'}
@@ -73,7 +73,7 @@ tests:
           - exp_labels: {severity: warning, instance: "one:8080"}
             exp_annotations:
               summary: "one:8080 has detected a corrupt file"
-              description: "the node's log names file and position; check the health of the disk"
+              description: "the node's log reports the file and position; check the health of the disk"
               runbook: docs/troubleshooting.md#corrupt-files
       - {eval_time: 2h, alertname: DuologCorruptionDetected, exp_alerts: []}
       - {eval_time: 10m, alertname: DuologCorruptionNotRepaired, exp_alerts: []}
@@ -82,6 +82,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: "two:8080"}
             exp_annotations:
-              summary: "two:8080 has corrupt files that are not repaired"
-              description: "duolog doctor names them; the node's log says what the repair waits for"
+              summary: "two:8080 has unrepaired corrupt files"
+              description: "duolog doctor lists the files; the node's log reports why the repair is blocked"
               runbook: docs/troubleshooting.md#corrupt-files

@@ -1,4 +1,5 @@
-# Three nodes that are one cluster, for Kubernetes 1.28 or newer, which let nobody in without a login, and let nobody do anything without a rule:
+# A three-node cluster for Kubernetes 1.28 or newer that requires authentication and denies every operation that no
+# ACL allows:
 #
 #   openssl rand -base64 32 | kubectl create secret generic duolog --from-file=passwords.key=/dev/stdin
 #   kubectl apply -f docker/k8s/duolog.secured.yaml
@@ -7,23 +8,25 @@
 #   kubectl exec duolog-0 -- /duolog acl add alice all 'topic:*'
 #   kubectl exec duolog-0 -- /duolog acl add alice read 'group:*'
 #
-# Clients in the cluster begin at the service duolog-bootstrap. Kafka's log in by SCRAM at port 9094, and RocketMQ's sign their requests and find the
-# name server at 9876; neither sends the password. The secret is the key that keeps passwords encrypted.
+# Clients inside Kubernetes bootstrap from the service duolog-bootstrap. Kafka clients authenticate with SCRAM on port
+# 9094. RocketMQ clients sign their requests and use the name server on port 9876. Neither sends the password. The
+# secret holds the password encryption key.
 #
-# Whoever may run commands in a pod manages users and rules, at a listener that nobody else reaches. Commands that ask other nodes, too, need a
-# user: --bootstrap duolog-bootstrap:9094 --login alice --login-password-file FILE.
+# Users and ACLs are managed through a listener that is reachable only inside the pod, so any user who can run commands
+# there can manage them. Commands that also contact other nodes need credentials:
+# --bootstrap duolog-bootstrap:9094 --login alice --login-password-file FILE.
 #
-# The nodes' own port, 9093, is open to them alone, if the cluster's network keeps to network policies. Connections are not encrypted:
-# docs/security.md#tls-for-clients and docs/cluster.md#tls-between-nodes say how to change that.
+# The inter-node port, 9093, is restricted to the nodes if the network plugin enforces network policies. Connections are
+# not encrypted. To enable TLS, see docs/security.md#tls-for-clients and docs/cluster.md#tls-between-nodes.
 #
-# To change: the image, the size and class of the volumes, memory, and the namespace (kubectl -n).
+# Adjust the image, the volume size and storage class, the memory, and the namespace (kubectl -n) as needed.
 apiVersion: v1
 kind: Service
 metadata:
   name: duolog
   labels: {app.kubernetes.io/name: duolog}
 spec:
-  # The pods' own names. The nodes must find each other before any of them is ready.
+  # Provides the pod DNS names. The nodes must resolve each other before any of them is ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: duolog}
@@ -68,7 +71,7 @@ metadata:
   name: duolog
   labels: {app.kubernetes.io/name: duolog}
 spec:
-  maxUnavailable: 1 # two of three are a majority
+  maxUnavailable: 1 # keeps a majority of two nodes
   selector:
     matchLabels: {app.kubernetes.io/name: duolog}
 ---
@@ -80,7 +83,7 @@ metadata:
 spec:
   serviceName: duolog
   replicas: 3
-  podManagementPolicy: Parallel # a new cluster is founded by all of them together
+  podManagementPolicy: Parallel # bootstrapping a new cluster requires all nodes
   selector:
     matchLabels: {app.kubernetes.io/name: duolog}
   template:
@@ -104,7 +107,7 @@ spec:
       containers:
         - name: duolog
           image: duolog:latest
-          imagePullPolicy: IfNotPresent # an image that was loaded into the cluster is in no registry
+          imagePullPolicy: IfNotPresent # a locally loaded image cannot be pulled from a registry
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -130,7 +133,7 @@ spec:
               value: /etc/duolog/passwords.key
             - name: DUOLOG_AUTHORIZER_CLASS_NAME
               value: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-            - name: DUOLOG_SUPER_USERS # who has not logged in, which is only possible inside of a pod
+            - name: DUOLOG_SUPER_USERS # unauthenticated clients can connect only from inside the pod
               value: User:ANONYMOUS
           ports:
             - {name: kafka, containerPort: 9094}
@@ -139,7 +142,7 @@ spec:
             - {name: rocketmq-1, containerPort: 10912}
             - {name: rocketmq-2, containerPort: 10913}
             - {name: controller, containerPort: 9093}
-          readinessProbe: # a node that fails ends by itself, so there is no other probe
+          readinessProbe: # a failed node exits, so no liveness probe is needed
             exec: {command: [/duolog, health]}
             periodSeconds: 5
             timeoutSeconds: 6

@@ -1,19 +1,19 @@
-# Three nodes that are one cluster, for Kubernetes 1.28 or newer:
+# A three-node cluster for Kubernetes 1.28 or newer:
 #
 #   kubectl apply -f docker/k8s/duolog.yaml
 #
-# Clients in the cluster begin at the service duolog-bootstrap, Kafka's at port 9092 and RocketMQ's name server address at 9876, and
-# are told the pods' own names. Clients outside need a listener of their own with addresses that they can reach: see
-# advertised.listeners.
+# Clients inside Kubernetes bootstrap from the service duolog-bootstrap: port 9092 for Kafka, and port 9876 for the
+# RocketMQ name server. The nodes advertise their pod DNS names. External clients need a separate listener with
+# externally reachable addresses: see advertised.listeners.
 #
-# To change: the image, the size and class of the volumes, memory, and the namespace (kubectl -n).
+# Adjust the image, the volume size and storage class, the memory, and the namespace (kubectl -n) as needed.
 apiVersion: v1
 kind: Service
 metadata:
   name: duolog
   labels: {app.kubernetes.io/name: duolog}
 spec:
-  # The pods' own names. The nodes must find each other before any of them is ready.
+  # Provides the pod DNS names. The nodes must resolve each other before any of them is ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: duolog}
@@ -21,9 +21,9 @@ spec:
     - {name: kafka, port: 9092}
     - {name: namesrv, port: 9876}
     - {name: rocketmq, port: 10911}
-    - {name: rocketmq-1, port: 10912} # one for each shard, which is a broker to RocketMQ's clients
+    - {name: rocketmq-1, port: 10912} # one port per shard; RocketMQ clients see each shard as a broker
     - {name: rocketmq-2, port: 10913}
-    - {name: old-rocketmq, port: 10909} # for RocketMQ's Java clients up to 4.5.0
+    - {name: old-rocketmq, port: 10909} # for RocketMQ Java clients up to 4.5.0
     - {name: old-rocketmq-1, port: 10910}
     - {name: old-rocketmq-2, port: 10915}
     - {name: controller, port: 9093}
@@ -46,7 +46,7 @@ metadata:
   name: duolog
   labels: {app.kubernetes.io/name: duolog}
 spec:
-  maxUnavailable: 1 # two of three are a majority
+  maxUnavailable: 1 # keeps a majority of two nodes
   selector:
     matchLabels: {app.kubernetes.io/name: duolog}
 ---
@@ -58,7 +58,7 @@ metadata:
 spec:
   serviceName: duolog
   replicas: 3
-  podManagementPolicy: Parallel # a new cluster is founded by all of them together
+  podManagementPolicy: Parallel # bootstrapping a new cluster requires all nodes
   selector:
     matchLabels: {app.kubernetes.io/name: duolog}
   template:
@@ -82,7 +82,7 @@ spec:
       containers:
         - name: duolog
           image: duolog:latest
-          imagePullPolicy: IfNotPresent # an image that was loaded into the cluster is in no registry
+          imagePullPolicy: IfNotPresent # a locally loaded image cannot be pulled from a registry
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -111,7 +111,7 @@ spec:
             - {name: old-rocketmq-2, containerPort: 10915}
             - {name: controller, containerPort: 9093}
             - {name: http, containerPort: 8080}
-          startupProbe: # a start replays at most a little, but the first one waits for the other nodes
+          startupProbe: # log replay is short, but the first start waits for the other nodes
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
             failureThreshold: 150

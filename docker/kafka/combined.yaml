@@ -1,5 +1,5 @@
-# Three nodes that are brokers and controllers, with the variables that the documentation of Kafka's image gives them. Clients on this machine
-# use localhost:29092, 39092 or 49092.
+# Three combined broker and controller nodes, with the environment variables documented for the Apache Kafka image.
+# Clients on this machine use localhost:29092, 39092 or 49092.
 x-settings: &settings
   CLUSTER_ID: 4L6g3nShT-eMCtK--X86sw
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093

@@ -1,5 +1,5 @@
-# One node whose settings are a mounted file, as Kafka's image reads it. A variable counts before the file, and the data is in a volume where
-# that image has its own.
+# A single node configured by a mounted file, as in the Apache Kafka image. Environment variables override the file.
+# The data volume is mounted at the data directory of that image.
 services:
   broker:
     image: "${IMAGE:-duolog:latest}"

@@ -1,5 +1,5 @@
-# Three controllers and three brokers, with the variables that the documentation of Kafka's image gives them. Clients on this machine use
-# localhost:29092, 39092 or 49092.
+# Three controllers and three brokers, with the environment variables documented for the Apache Kafka image.
+# Clients on this machine use localhost:29092, 39092 or 49092.
 x-settings: &settings
   CLUSTER_ID: 4L6g3nShT-eMCtK--X86sw
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@controller-1:9093,2@controller-2:9093,3@controller-3:9093

@@ -1,4 +1,4 @@
-# The smallest service that people have for the image apache/kafka, with nothing changed but the image's name.
+# The minimal service definition for the apache/kafka image, with only the image name changed.
 services:
   broker:
     image: "${IMAGE:-duolog:latest}"

@@ -1,5 +1,5 @@
-# One node with the variables that the documentation of Kafka's image gives it. Clients on this machine use localhost:9092, those in the
-# compose network broker:19092.
+# A single node with the environment variables documented for the Apache Kafka image. Clients on this machine use
+# localhost:9092, and clients in the compose network use broker:19092.
 services:
   broker:
     image: "${IMAGE:-duolog:latest}"
